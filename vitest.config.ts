@@ -1,12 +1,12 @@
 import { globSync } from "node:fs";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
-import { buildPage } from "./scripts/build-page.ts";
+import { buildDashboard } from "./scripts/build-dashboard.ts";
 import { LongFirst } from "./test/suite/order.ts";
 import { runsIn } from "./test/suite/sets.ts";
 
 // The Worker imports it.
-buildPage();
+buildDashboard();
 
 /** Only a test or a hook that hangs takes this long, even on a busy machine, ms. */
 const hangsMs = 120_000;
@@ -19,8 +19,8 @@ const maxWorkers = 4;
 
 /** The tests without a cluster. To load and to warm up the code takes longer than most of them, so they share processes. */
 const core = [
-  "test/{api,backup,explore,http,log,node,page,raft,routing,sessions,site}/**/*.test.ts",
-  "test/{storage,streams,transcripts,transport,wording}/**/*.test.ts",
+  "test/{core,protocol,routing,node,dispatcher,worker,dashboard}/**/*.test.ts",
+  "test/{client/wording,explore,site}/*.test.ts",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
 ];
 
@@ -28,20 +28,21 @@ const core = [
 const loners = [
   // They replace a module.
   "test/node/upgrade.test.ts",
-  "test/raft/format.test.ts",
+  "test/core/raft/format.test.ts",
   // They look at what a module remembers.
-  "test/http/provider-tokens.test.ts",
+  "test/worker/http/provider-tokens.test.ts",
   "test/routing/account-limit.test.ts",
-  "test/streams/subscriptions/verify-webhook.test.ts",
+  "test/dispatcher/verify-webhook.test.ts",
+  "test/core/soft-invariant.test.ts",
   // It measures processor time.
-  "test/api/costs.test.ts",
+  "test/worker/api/costs.test.ts",
 ];
 
 /** The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long as to start a cluster. */
 const cluster = [
-  "test/{cluster,faces,library,monitoring,strict}/*.test.ts",
+  "test/{cluster,apis,library,monitoring,tools/strict}/*.test.ts",
   "test/client/{log,logs-and-cluster,subscriptions,*-cluster}.test.ts",
-  "test/cli/{platform-limits,tenants}.test.ts",
+  "test/tools/cli/{platform-limits,tenants}.test.ts",
 ];
 
 /** Those of them that start early, in a process of their own: see `test/suite/order.ts`. */

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { bundleWorker } from "../src/local/bundle.ts";
-import { buildPage } from "./build-page.ts";
+import { bundleWorker } from "../src/tools/local/bundle.ts";
+import { buildDashboard } from "./build-dashboard.ts";
 
 /**
  * Makes `dist/`, what the package contains: the page, a module and its types for each other file of `src/`, and the whole
@@ -20,9 +20,8 @@ if (command === "exec" && event === "prepare" && existsSync("dist/worker.bundle.
 /** Each part of `src/` has the types of the runtimes that it is for. A part may also contain files of later ones. */
 const projects = [
   "tsconfig.json",
-  "src/local/tsconfig.json",
-  "src/cli/tsconfig.json",
-  "src/ai/tsconfig.json",
+  "src/tools/local/tsconfig.json",
+  "src/tools/cli/tsconfig.json",
   "src/client/tsconfig.json",
 ];
 
@@ -32,11 +31,11 @@ const quickly = ["--noCheck", "--checkers", "1"];
 const emit = ["--noEmit", "false", "--declaration", "--rootDir", "src", "--outDir", "dist"];
 
 await rm("dist", { recursive: true, force: true });
-buildPage();
+buildDashboard();
 for (const project of projects) compile(project);
 // `npx timberline` runs it in this folder.
-await chmod("dist/cli/cli.js", 0o755);
-for (const name of ["strict/strict", "distance/distance", "rehearsal/worker", "worker"])
+await chmod("dist/tools/cli/cli.js", 0o755);
+for (const name of ["tools/strict/strict", "tools/distance/distance", "tools/rehearsal/worker", "worker"])
   await writeFile(`dist/${name}.bundle.js`, await bundleWorker(`src/${name}.ts`));
 
 function compile(project: string): void {

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startTimberline } from "../src/testing.ts";
+import { startTimberline } from "../src/tools/testing.ts";
 import { dashboardPanels } from "./monitoring/dashboard.ts";
 import { Victim } from "./monitoring/victim.ts";
 

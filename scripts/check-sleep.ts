@@ -2,8 +2,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { withCluster } from "../src/local/cluster.ts";
-import { untilServed } from "../src/local/requests.ts";
+import { withCluster } from "../src/tools/local/cluster.ts";
+import { untilServed } from "../src/tools/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const LOG = "sleep";

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { withCluster } from "../src/local/cluster.ts";
-import { attempt, currentLeader, moveLeadership, Platform } from "../src/local/requests.ts";
-import { groupsMax } from "../src/log/slot.ts";
+import { groupsMax } from "../src/core/log/slot.ts";
+import { withCluster } from "../src/tools/local/cluster.ts";
+import { attempt, currentLeader, moveLeadership, Platform } from "../src/tools/local/requests.ts";
 import { groupsNow, widestOf } from "../test/chaos/world/groups.ts";
 import { groupsOption, parseCommandLine, runProgram, UsageError, urlOption } from "./options.ts";
 

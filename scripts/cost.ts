@@ -1,4 +1,4 @@
-import { type Load, workOf } from "../src/cli/cost.ts";
+import { type Load, workOf } from "../src/tools/cli/cost.ts";
 import { countWork } from "./cost/count.ts";
 import { compare, monthOf, tellMonth } from "./cost/month.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";

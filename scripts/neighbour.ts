@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { SignJWT } from "jose";
-import { withCluster } from "../src/local/cluster.ts";
+import { withCluster } from "../src/tools/local/cluster.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const SECONDS = "20";

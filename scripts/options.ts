@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { describeError } from "../src/cli/failure.ts";
-import { groupCounts } from "../src/log/slot.ts";
+import { groupCounts } from "../src/core/log/slot.ts";
+import { describeError } from "../src/tools/cli/failure.ts";
 
 /** The command line was wrong; the message, which is for people, says why. */
 export class UsageError extends Error {

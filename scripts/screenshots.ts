@@ -5,9 +5,9 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { Timberline } from "../src/client/timberline.ts";
-import { withCluster } from "../src/local/cluster.ts";
+import { withCluster } from "../src/tools/local/cluster.ts";
 import { startDocsSite } from "../test/browser/docs-site.ts";
-import { buildPage } from "./build-page.ts";
+import { buildDashboard } from "./build-dashboard.ts";
 import { runProgram } from "./options.ts";
 import { fillShop, sell } from "./screenshots/shop.ts";
 
@@ -45,7 +45,7 @@ const pictures: readonly (Picture & { readonly view: string })[] = [
 ];
 
 await runProgram(USAGE, async () => {
-  buildPage();
+  buildDashboard();
   await mkdir(images, { recursive: true });
   const data = await mkdtemp(join(tmpdir(), "timberline-screenshots-"));
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });

@@ -3,14 +3,14 @@ import { once } from "node:events";
 import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, resolve } from "node:path";
-import { buildPage } from "./build-page.ts";
+import { buildDashboard } from "./build-dashboard.ts";
 
 /**
  * Checks the types of each folder that has a `tsconfig.json`: each is for the runtimes that its files run in. Folders with the same
  * options are checked together, because each check repeats all of the source that it imports.
  */
 // The Worker imports it.
-buildPage();
+buildDashboard();
 
 const projects = [
   "tsconfig.json",

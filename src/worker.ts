@@ -1,16 +1,16 @@
-import type { Env } from "./http/env.ts";
-import { wholeApp } from "./timberline.ts";
+import type { Env } from "./protocol/platform/env.ts";
+import { wholeApp } from "./worker/timberline.ts";
 
-export { TimberlineCache } from "./cache.ts";
-export { TimberlineService } from "./service.ts";
-export { TimberlineNode } from "./sessions/timberline-node.ts";
-export { TimberlineDeliverer } from "./streams/subscriptions/deliverer.ts";
+export { TimberlineDeliverer } from "./dispatcher/deliverer.ts";
+export { TimberlineNode } from "./node/timberline-node.ts";
+export { TimberlineCache } from "./worker/cache.ts";
+export { TimberlineService } from "./worker/service.ts";
 
 export default {
   fetch: (request: Request, env: Env, ctx?: ExecutionContext) => wholeApp.fetch(request, env, ctx),
   /** For a cron trigger. */
   async scheduled({ scheduledTime }: ScheduledController, env: Env): Promise<void> {
-    const { backUpOnSchedule } = await import("./scheduled/backups.ts");
+    const { backUpOnSchedule } = await import("./worker/scheduled-backups.ts");
     await backUpOnSchedule(env, scheduledTime);
   },
 } satisfies ExportedHandler<Env>;

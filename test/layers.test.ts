@@ -1,78 +1,95 @@
-import { globSync, readFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
-/** The layers of ARCHITECTURE.md, from the bottom. A folder imports only from those before it. */
-const layers = [
-  "raft",
-  "log",
-  "transport",
-  "storage",
-  "backup",
-  "node",
-  "http",
-  "routing",
-  "sessions",
-  "api",
-  "streams",
-];
+/** The places of ARCHITECTURE.md, each with the others that it may import. */
+const places: Readonly<Record<string, readonly string[]>> = {
+  core: [],
+  protocol: ["core"],
+  routing: ["core", "protocol"],
+  node: ["core", "protocol", "routing"],
+  dispatcher: ["core", "protocol", "routing"],
+  worker: ["core", "protocol", "routing", "client"],
+  client: ["core", "protocol"],
+  dashboard: ["core", "protocol", "client"],
+  tools: ["core", "protocol", "routing", "client"],
+};
 
-/** What else a folder must not import. */
-const forbidden: Readonly<Record<string, readonly string[]>> = {
-  raft: ["cloudflare:", "hono"],
-  log: ["cloudflare:", "hono"],
-  storage: ["transport/"],
-  backup: ["storage/"],
-  http: ["node/", "storage/"],
-  routing: ["node/", "storage/"],
-  streams: ["api/"],
-  local: ["raft/", "log/", "storage/", "transport/", "routing/", "sessions/", "api/", "streams/"],
-  client: [
-    "raft/",
-    "log/",
-    "storage/",
-    "transport/",
-    "node/",
-    "routing/",
-    "sessions/",
-    "api/",
-    "local/",
-    "cli/",
-  ],
+/** The packages that a place must not reach, not even through other files. */
+const foreignPackages: Readonly<Record<string, RegExp>> = {
+  core: /^(cloudflare:|node:|hono)/,
+  protocol: /^(cloudflare:|node:)/,
+  routing: /^(cloudflare:|node:|hono)/,
+  node: /^(node:|hono)/,
+  dispatcher: /^node:/,
+  worker: /^node:/,
+  client: /^(cloudflare:|node:|hono)/,
+  dashboard: /^(cloudflare:|node:|hono)/,
+};
+
+/** The layers within the places: what a folder must not import. */
+const above: Readonly<Record<string, RegExp>> = {
+  "core/raft": /^core\/(log|backup)\//,
+  "core/log": /^core\/backup\//,
+  "protocol/transport": /^protocol\/(?!transport)/,
+  "node/storage": /^(protocol|routing|node\/(?!storage))/,
+  "node/{archive,object,reading,requests,splits,tasks}": /^(routing|node\/sessions|protocol\/http)\//,
+  "worker/{auth,http,reading}": /^worker\/(api|streams|subscriptions)\//,
+  "worker/api": /^worker\/(streams|subscriptions)\//,
+  "worker/{streams,subscriptions}": /^worker\/api\//,
+  "client/ai": /^(?!client\/)/,
+  "tools/local": /^(core|routing|protocol\/transport)\//,
 };
 
 const src = join(import.meta.dirname, "../src");
+const filesIn = (folder: string): string[] => globSync(`${folder}/**/*.{ts,tsx}`, { cwd: src });
+const isFile = (target: string): boolean => /\.tsx?$/.test(target);
 
-/** All imports of a folder: a package by its name, a file by its path below `src`. */
-function importsOf(folder: string) {
-  return globSync(`${folder}/**/*.ts`, { cwd: src }).flatMap((file) => {
-    const text = readFileSync(join(src, file), "utf8");
-    const found = text.matchAll(/^(?:import|export) (type )?[^;]*?from "(.+)";|import\("(.+?)"\)/gm);
-    return Array.from(found, ([, type, named, loaded]) => {
-      const name = named ?? loaded ?? "";
-      return {
-        file,
-        target: name.startsWith(".") ? join(dirname(file), name) : name,
-        isType: type !== undefined,
-      };
-    });
+/** The imports of a file: a package by its name, a file by its path below `src`. */
+function importsOf(file: string) {
+  const text = readFileSync(join(src, file), "utf8");
+  const found = text.matchAll(/^(?:import|export) (type )?[^;]*?from "(.+)";|import\("(.+?)"\)/gm);
+  return Array.from(found, ([, type, named, loaded]) => {
+    const name = named ?? loaded ?? "";
+    const target = name.startsWith(".") ? join(dirname(file), name) : name;
+    return { file, target, isType: type !== undefined };
   });
 }
 
-test.each([...layers, "local", "client"])("%s/ imports nothing from above", (folder) => {
-  const above = layers.includes(folder) ? layers.slice(layers.indexOf(folder) + 1) : [];
-  const refused = [...above.map((name) => `${name}/`), ...(forbidden[folder] ?? [])];
-  const imports = importsOf(folder);
-  expect(imports).not.toEqual([]);
-  expect(imports.filter(({ target }) => refused.some((start) => target.startsWith(start)))).toEqual([]);
+/** The imports of these files, and of all files that they import. */
+function reachedFrom(files: readonly string[], { types }: { types: boolean }) {
+  const reached = new Set(files);
+  const counted = (file: string) => importsOf(file).filter(({ isType }) => types || !isType);
+  for (const file of reached) for (const { target } of counted(file)) if (isFile(target)) reached.add(target);
+  return [...reached].flatMap(counted);
+}
+
+test("each folder at the top of src/ is a place, and test/ has it too", () => {
+  const folders = readdirSync(src).filter((name) => !isFile(name));
+  expect(folders.sort()).toEqual(Object.keys(places).sort());
+  expect(readdirSync(import.meta.dirname)).toEqual(expect.arrayContaining(folders));
 });
 
-test("the adapters for models import only the client, and no package", () => {
-  expect(importsOf("ai").filter(({ target }) => !/^(ai|client)\//.test(target))).toEqual([]);
+test.each(Object.entries(places))("%s/ imports only from %j", (place, others) => {
+  // The trial Worker is an entry point, like those at the top of src/.
+  const files = filesIn(place).filter((file) => file !== "tools/rehearsal/worker.ts");
+  const isAllowed = (target: string) => [place, ...others].some((name) => target.startsWith(`${name}/`));
+  expect(files.flatMap(importsOf).filter(({ target }) => isFile(target) && !isAllowed(target))).toEqual([]);
+});
+
+test.each(Object.entries(foreignPackages))("%s/ reaches no package like %s", (place, foreign) => {
+  const imports = reachedFrom(filesIn(place), { types: true });
+  expect(imports.filter(({ target }) => foreign.test(target))).toEqual([]);
+});
+
+test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refused) => {
+  const imports = filesIn(folder).flatMap(importsOf);
+  expect(imports).not.toEqual([]);
+  expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
 });
 
 test("only two files take objects from the bindings, so that no call leaves the jurisdiction", () => {
-  const files = globSync("**/*.ts", { cwd: src, exclude: ["rehearsal/**", "cli/**", "local/**"] });
+  const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
   const takes = /\.(NODES|DELIVERERS)\b|\{[^{}]*\b(NODES|DELIVERERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
     "node/object/durable-object.ts",
@@ -81,6 +98,7 @@ test("only two files take objects from the bindings, so that no call leaves the 
 });
 
 test("the client takes only types from the server, so a browser loads none of its code", () => {
-  const ofServer = importsOf("client").filter(({ target }) => /^(http|streams)\//.test(target));
-  expect(ofServer.filter(({ isType }) => !isType)).toEqual([]);
+  const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
+  const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
+  expect([...foreign]).toEqual(["core/soft-invariant.ts"]);
 });

@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
-import { type ClusterOptions, startCluster } from "../../src/local/cluster.ts";
-import { untilServed } from "../../src/local/requests.ts";
-import type { Runtime } from "../../src/local/runtime.ts";
+import { type ClusterOptions, startCluster } from "../../src/tools/local/cluster.ts";
+import { untilServed } from "../../src/tools/local/requests.ts";
+import type { Runtime } from "../../src/tools/local/runtime.ts";
 import { withDirectory } from "./directory.ts";
 
 /** The log that the workloads append to. */

@@ -1,4 +1,4 @@
-import { untilServed } from "../../src/local/requests.ts";
+import { untilServed } from "../../src/tools/local/requests.ts";
 import type { Work } from "./contender.ts";
 import { type LoadRequest, loadResult } from "./load.ts";
 

@@ -1,4 +1,4 @@
-import { steadily } from "../../src/cli/measure.ts";
+import { steadily } from "../../src/tools/cli/measure.ts";
 import type { Seen } from "../tails/follow-events.ts";
 import { followSocket } from "../tails/follow-socket.ts";
 import type { Server, Work, Works } from "./contender.ts";

@@ -2,10 +2,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import type { Load, Work } from "../../src/cli/cost.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { withCluster } from "../../src/local/cluster.ts";
-import { ELECTION_TIMEOUT_MS } from "../../src/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../src/protocol/transport/time.ts";
+import type { Load, Work } from "../../src/tools/cli/cost.ts";
+import { withCluster } from "../../src/tools/local/cluster.ts";
 
 /** As in wrangler.toml. All else has the values of production in a local cluster too. */
 const vars = { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" };

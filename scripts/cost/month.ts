@@ -1,4 +1,4 @@
-import { fullPriceOf, priceOf, prices, type Work } from "../../src/cli/cost.ts";
+import { fullPriceOf, priceOf, prices, type Work } from "../../src/tools/cli/cost.ts";
 
 const monthS = 30 * 86_400;
 

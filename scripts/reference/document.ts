@@ -1,5 +1,5 @@
 import type { Api } from "../../src/routing/visit.ts";
-import { createWholeApp } from "../../src/timberline.ts";
+import { createWholeApp } from "../../src/worker/timberline.ts";
 
 /** The parts of an OpenAPI 3.1 document that this one uses. */
 export interface Document {

@@ -1,7 +1,3 @@
-import { JSON_DEPTH_MAX } from "../../src/http/json-scanner.ts";
-import type { ProblemName } from "../../src/http/problem-table.ts";
-import { JSON_BODY_BYTES_MAX } from "../../src/http/records-in/append-body.ts";
-import { PAGE_RECORDS_MAX } from "../../src/http/records-out/read-parameters.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
   BATCH_BYTES_MAX,
@@ -14,19 +10,23 @@ import {
   PRODUCER_ID_LENGTH_MAX,
   RECORD_BYTES_MAX,
   TOKEN_LENGTH_MAX,
-} from "../../src/log/limits.ts";
-import { optionsFrom } from "../../src/node/options.ts";
-import { NODES_MAX } from "../../src/routing/cluster.ts";
-import { HELD_BYTES_MAX } from "../../src/routing/held-bytes.ts";
-import { sessionLimits } from "../../src/sessions/protocol.ts";
-import { SOCKETS_MAX, TAILS_MAX } from "../../src/sessions/sockets.ts";
-import { unreadBytesMax } from "../../src/sessions/unread.ts";
-import { MESSAGES_MAX } from "../../src/streams/messages.ts";
+} from "../../src/core/log/limits.ts";
+import { SOCKETS_MAX, TAILS_MAX } from "../../src/node/sessions/sockets.ts";
+import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
+import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
+import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
+import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
+import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
 import {
   LINKS_MAX,
   PREFIX_LINKS_MAX,
   SUBSCRIPTIONS_MAX,
-} from "../../src/streams/subscriptions/configuration.ts";
+} from "../../src/protocol/subscriptions/configuration.ts";
+import { NODES_MAX } from "../../src/routing/cluster.ts";
+import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
+import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
+import { MESSAGES_MAX } from "../../src/worker/streams/messages.ts";
 import { document } from "./document.ts";
 import { table } from "./table.ts";
 

@@ -1,4 +1,4 @@
-import { isProblemName } from "../../src/http/problem-table.ts";
+import { isProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Answer, document, type Operation, type Parameter } from "./document.ts";
 import { boundsOf, exampleOf, referredBy, schemaSections, typeOf } from "./schemas.ts";
 import { table, withLinks } from "./table.ts";

@@ -1,5 +1,5 @@
 import type { OwnProblemName } from "../../src/client/errors.ts";
-import { type RefusalCode, refusalStatus } from "../../src/streams/subscriptions/refusal.ts";
+import { type RefusalCode, refusalStatus } from "../../src/protocol/subscriptions/refusal.ts";
 import { table } from "./table.ts";
 
 const ofClient: Readonly<Record<OwnProblemName, string>> = {

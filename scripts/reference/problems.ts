@@ -7,7 +7,7 @@ import {
   type ProblemName,
   problemTable,
   sessionProblems,
-} from "../../src/http/problem-table.ts";
+} from "../../src/protocol/http/problem-table.ts";
 import { withLinks } from "./table.ts";
 
 const chapters = { ...logProblems, ...clusterProblems, ...sessionProblems };

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import { Agent } from "undici";
-import { describeError } from "../../src/cli/failure.ts";
+import { describeError } from "../../src/tools/cli/failure.ts";
 import { type FollowOptions, followEvents } from "./follow-events.ts";
 import { followSocket } from "./follow-socket.ts";
 import { Tally } from "./tally.ts";

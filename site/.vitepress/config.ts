@@ -36,7 +36,7 @@ export default defineConfig({
   },
   /** Pages link to these as files. */
   buildEnd({ outDir }) {
-    for (const path of ["examples", "monitoring", "test/transcripts", "test/node/leader-death.test.ts"])
+    for (const path of ["examples", "monitoring", "test/core/transcripts", "test/node/leader-death.test.ts"])
       cpSync(path, join(outDir, path), {
         recursive: true,
         filter: (path) => !/node_modules|\.md$/.test(path),

@@ -1,4 +1,4 @@
-import { lowered } from "../soft-invariant.ts";
+import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, type AppendTerms, type ProducerBatch, randomId } from "./appending.ts";
 import type { LogRecord } from "./codec.ts";
 

@@ -1,4 +1,4 @@
-import { advanced } from "../soft-invariant.ts";
+import { advanced } from "../core/soft-invariant.ts";
 import { randomId } from "./appending.ts";
 import type { LogRecord } from "./codec.ts";
 import type { Consumer } from "./consumer.ts";

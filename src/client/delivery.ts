@@ -1,4 +1,4 @@
-import { lowered } from "../soft-invariant.ts";
+import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
 import { Backlog, type Batch, type Gathering, type Identity, Numbering } from "./backlog.ts";
 import type { Connection } from "./connection.ts";

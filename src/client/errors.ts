@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import type { ProblemName } from "../http/problem-table.ts";
-import type { RefusalCode } from "../streams/subscriptions/refusal.ts";
+import type { ProblemName } from "../protocol/http/problem-table.ts";
+import type { RefusalCode } from "../protocol/subscriptions/refusal.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
 /** A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind. */

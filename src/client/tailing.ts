@@ -1,4 +1,4 @@
-import { advanced } from "../soft-invariant.ts";
+import { advanced } from "../core/soft-invariant.ts";
 import type { WireRecord } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";

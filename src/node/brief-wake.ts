@@ -1,4 +1,4 @@
-import type { Raft } from "../raft/raft.ts";
+import type { Raft } from "../core/raft/raft.ts";
 import type { Host } from "./host.ts";
 
 /**

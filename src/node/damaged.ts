@@ -1,9 +1,9 @@
-import { decodeConfiguration, type Identity, votersOf } from "../raft/configuration.ts";
-import type { Message } from "../raft/messages.ts";
-import { type Fault, toIndex } from "../raft/types.ts";
-import { type Boot, isFault, type Storage } from "../storage/contract.ts";
-import type { Status } from "../transport/status.ts";
+import { decodeConfiguration, type Identity, votersOf } from "../core/raft/configuration.ts";
+import type { Message } from "../core/raft/messages.ts";
+import { type Fault, toIndex } from "../core/raft/types.ts";
+import type { Status } from "../protocol/transport/status.ts";
 import type { Host } from "./host.ts";
+import { type Boot, isFault, type Storage } from "./storage/contract.ts";
 
 /** How long another member may take to wake up, ms. */
 const wakeMs = 5_000;

@@ -1,6 +1,6 @@
-import type { Message, PreVote } from "../raft/messages.ts";
-import type { NodeId, Term } from "../raft/types.ts";
-import type { Answer } from "../transport/protocol.ts";
+import type { Message, PreVote } from "../core/raft/messages.ts";
+import type { NodeId, Term } from "../core/raft/types.ts";
+import type { Answer } from "../protocol/transport/requests.ts";
 import type { NodeParts } from "./host.ts";
 import type { NodeCounters } from "./measures.ts";
 

@@ -1,11 +1,11 @@
-import type { Message } from "../raft/messages.ts";
-import type { Raft } from "../raft/raft.ts";
-import type { RaftTrace } from "../raft/trace.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { Storage } from "../storage/contract.ts";
-import type { Ballast } from "../storage/database.ts";
-import type { Answer, NodeAddress, Request } from "../transport/protocol.ts";
-import type { Splits } from "./groups/splits.ts";
+import type { Message } from "../core/raft/messages.ts";
+import type { Raft } from "../core/raft/raft.ts";
+import type { RaftTrace } from "../core/raft/trace.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { Splits } from "./splits/splits.ts";
+import type { Storage } from "./storage/contract.ts";
+import type { Ballast } from "./storage/database.ts";
 
 /**
  * What a node needs from the world. A Durable Object provides it, and so does the simulator. Every method returns at

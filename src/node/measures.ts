@@ -1,18 +1,18 @@
-import type { Batch, Command } from "../log/types.ts";
-import { membersOf } from "../raft/configuration.ts";
-import type { Message } from "../raft/messages.ts";
-import { type Persist, voidsMark } from "../raft/ready.ts";
-import type { State } from "../raft/state.ts";
-import type { NodeId } from "../raft/types.ts";
-import { lowered } from "../soft-invariant.ts";
+import type { Batch, Command } from "../core/log/types.ts";
+import { membersOf } from "../core/raft/configuration.ts";
+import type { Message } from "../core/raft/messages.ts";
+import { type Persist, voidsMark } from "../core/raft/ready.ts";
+import type { State } from "../core/raft/state.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import { lowered } from "../core/soft-invariant.ts";
 import {
   type Answer,
   type Failure,
   failureReasons,
   type OutcomeAnswer,
   type Request,
-} from "../transport/protocol.ts";
-import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../transport/status.ts";
+} from "../protocol/transport/requests.ts";
+import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
 
 /** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {

@@ -7,12 +7,12 @@ import {
   membersOf,
   partOf,
   votersIn,
-} from "../raft/configuration.ts";
-import { newestFormat } from "../raft/format.ts";
-import type { Message } from "../raft/messages.ts";
-import { committedConfiguration, lowestConfigurationIndex } from "../raft/state.ts";
-import type { Index, NodeId } from "../raft/types.ts";
-import { type Boot, isFault } from "../storage/contract.ts";
+} from "../core/raft/configuration.ts";
+import { newestFormat } from "../core/raft/format.ts";
+import type { Message } from "../core/raft/messages.ts";
+import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
+import type { Index, NodeId } from "../core/raft/types.ts";
+import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type {
   Answer,
   FoundAnswer,
@@ -20,16 +20,16 @@ import type {
   JoinAnswer,
   JoinRequest,
   Request,
-} from "../transport/protocol.ts";
-import type { MemberMeasures, PeerStatus, Status } from "../transport/status.ts";
+} from "../protocol/transport/requests.ts";
+import type { MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
 import { Damaged, faultyAnswers } from "./damaged.ts";
-import { Founding } from "./groups/founding.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
-import type { NodeOptions } from "./options.ts";
 import type { Replica } from "./reading/replica.ts";
 import type { MemberRequest } from "./requests/context.ts";
 import { salvagePart, salvageRows } from "./salvage.ts";
+import { Founding } from "./splits/founding.ts";
+import { type Boot, isFault } from "./storage/contract.ts";
 
 /**
  * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.

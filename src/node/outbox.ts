@@ -1,6 +1,6 @@
-import type { Message } from "../raft/messages.ts";
-import type { Ready } from "../raft/ready.ts";
-import type { NodeId } from "../raft/types.ts";
+import type { Message } from "../core/raft/messages.ts";
+import type { Ready } from "../core/raft/ready.ts";
+import type { NodeId } from "../core/raft/types.ts";
 
 /** The answers that go back with one peer's call. */
 export interface MessageReply {

@@ -1,10 +1,10 @@
-import { decodePart, isIntactPart } from "../log/entry-codec.ts";
-import { NEVER, splitsIn } from "../log/splits.ts";
-import { type Entry, type Index, toIndex } from "../raft/types.ts";
-import { type Storage, StorageError } from "../storage/contract.ts";
-import type { Answer, Failure } from "../transport/protocol.ts";
-import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../transport/salvage.ts";
+import { decodePart, isIntactPart } from "../core/log/entry-codec.ts";
+import { NEVER, splitsIn } from "../core/log/splits.ts";
+import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
+import type { Answer, Failure } from "../protocol/transport/requests.ts";
+import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../protocol/transport/salvage.ts";
 import type { Host } from "./host.ts";
+import { type Storage, StorageError } from "./storage/contract.ts";
 
 const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reason, leader: null });
 

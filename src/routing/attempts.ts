@@ -1,9 +1,9 @@
-import { Problem } from "../http/problem.ts";
-import type { ProblemName } from "../http/problem-table.ts";
-import { clusterNameOf } from "../log/slot.ts";
-import type { Command } from "../log/types.ts";
-import { type AccountLimit, describeLimit } from "../transport/account-limit.ts";
-import type { Answer, Failure, FailureReason } from "../transport/protocol.ts";
+import { clusterNameOf } from "../core/log/slot.ts";
+import type { Command } from "../core/log/types.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import type { ProblemName } from "../protocol/http/problem-table.ts";
+import { type AccountLimit, describeLimit } from "../protocol/transport/account-limit.ts";
+import type { Answer, Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { Call, World } from "./world.ts";
 
 /** The pause between attempts grows by this much with each one, ms. It must stay short for as long as an election takes. */

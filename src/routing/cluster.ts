@@ -1,10 +1,10 @@
-import type { Env } from "../http/env.ts";
-import { Problem } from "../http/problem.ts";
-import { clusterNameFrom } from "../http/scope.ts";
-import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../log/slot.ts";
-import type { Cut } from "../log/splits.ts";
-import type { Identity } from "../raft/configuration.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
+import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../core/log/slot.ts";
+import type { Cut } from "../core/log/splits.ts";
+import type { Identity } from "../core/raft/configuration.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import { clusterNameFrom } from "../protocol/http/scope.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { assertWithin } from "./jurisdiction.ts";
 import { isRegion, neighbourOf } from "./regions.ts";
 

@@ -1,7 +1,7 @@
-import type { Env } from "../http/env.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
-import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../transport/time.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import type { NodeAddress } from "../protocol/transport/requests.ts";
+import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/transport/time.ts";
 import type { Cluster } from "./cluster.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { Env } from "../http/env.ts";
+import type { Env } from "../protocol/platform/env.ts";
 import {
   abortNode,
   askNode,
@@ -8,8 +8,8 @@ import {
   openSocket,
   prepareNode,
   startNode,
-} from "../transport/calls.ts";
-import { noticing } from "../transport/time.ts";
+} from "../protocol/transport/calls.ts";
+import { noticing } from "../protocol/transport/time.ts";
 import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
 import { type Api, createApi } from "./visit.ts";
 import type { Call, Nodes, World } from "./world.ts";

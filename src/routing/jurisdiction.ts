@@ -1,8 +1,8 @@
-import { type Env, isLocal } from "../http/env.ts";
-import { Problem } from "../http/problem.ts";
-import { firstSlotOf } from "../log/slot.ts";
-import { eraseNode, jurisdictionAt } from "../transport/calls.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
+import { firstSlotOf } from "../core/log/slot.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import { type Env, isLocal } from "../protocol/platform/env.ts";
+import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
+import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
 
 type Vars = Pick<Env, "JURISDICTION" | "LOCAL">;

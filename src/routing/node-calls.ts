@@ -1,11 +1,17 @@
-import { Problem } from "../http/problem.ts";
-import { firstSlotOf } from "../log/slot.ts";
-import { votersIn } from "../raft/configuration.ts";
-import { toIndex } from "../raft/types.ts";
-import type { AnswerOf, DoneAnswer } from "../transport/answers.ts";
-import type { Answer, FailureReason, NodeAddress, QueryRequest, Request } from "../transport/protocol.ts";
-import type { Status } from "../transport/status.ts";
-import { TransportError } from "../transport/transport-error.ts";
+import { firstSlotOf } from "../core/log/slot.ts";
+import { votersIn } from "../core/raft/configuration.ts";
+import { toIndex } from "../core/raft/types.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
+import type {
+  Answer,
+  FailureReason,
+  NodeAddress,
+  QueryRequest,
+  Request,
+} from "../protocol/transport/requests.ts";
+import type { Status } from "../protocol/transport/status.ts";
+import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, failureProblem, groupLost, isFinal, lost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,8 +1,8 @@
-import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../log/slot.ts";
-import { archivePrefix, eraseNode } from "../transport/calls.ts";
-import { eraseDispatcher } from "../transport/deliverer.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
-import { TransportError } from "../transport/transport-error.ts";
+import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../core/log/slot.ts";
+import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
+import { eraseDispatcher } from "../protocol/transport/deliverer.ts";
+import type { NodeAddress } from "../protocol/transport/requests.ts";
+import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Cluster, clusterOf, NODES_MAX, witnessOf } from "./cluster.ts";
 import { deliverersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
 import type { Call } from "./world.ts";

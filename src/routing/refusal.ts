@@ -1,6 +1,7 @@
-import { Problem } from "../http/problem.ts";
-import type { Refusal } from "../log/outcome.ts";
-import type { NodeId } from "../raft/types.ts";
+import type { Refusal } from "../core/log/outcome.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import type { Page, PageStart } from "../protocol/transport/requests.ts";
 
 /** The problem for a refusal. It has the refusal's name, except for `batch-too-large`. */
 export function refusalProblem(refusal: Refusal, log: string): Problem {
@@ -64,4 +65,17 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
 /** The problem for a number that no member has. */
 export function nodeNotFound(cluster: string, id: NodeId): Problem {
   return new Problem("node-not-found", `The cluster ${cluster} has no node ${id}.`);
+}
+
+/** Throws the problems `beyond-tail` and `trimmed` if a page can't begin where asked for. */
+export function assertWithin(
+  from: PageStart,
+  { earliest, tail, from: first }: Pick<Page, "earliest" | "tail" | "from">,
+  log: string,
+): void {
+  if (from.at === "snapshot" && first < earliest)
+    throw refusalProblem({ reason: "trimmed", earliest, tail }, log);
+  if (from.at !== "seq") return;
+  if (from.seq > tail) throw refusalProblem({ reason: "beyond-tail", tail }, log);
+  if (from.seq < earliest) throw refusalProblem({ reason: "trimmed", earliest, tail }, log);
 }

@@ -1,7 +1,7 @@
-import type { OutcomeOf } from "../log/outcome.ts";
-import type { Command } from "../log/types.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { DoneAnswer, ResultOf } from "../transport/answers.ts";
+import type { OutcomeOf } from "../core/log/outcome.ts";
+import type { Command } from "../core/log/types.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import type { DoneAnswer, ResultOf } from "../protocol/transport/answers.ts";
 import type {
   CommandRequest,
   NodeAddress,
@@ -9,7 +9,7 @@ import type {
   QueryAnswer,
   QueryRequest,
   Request,
-} from "../transport/protocol.ts";
+} from "../protocol/transport/requests.ts";
 import { Attempts, failureProblem, lost } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import { NodeCalls } from "./node-calls.ts";

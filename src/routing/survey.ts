@@ -1,11 +1,11 @@
-import { within } from "../http/body.ts";
-import { type Configuration, isMember, membersOf } from "../raft/configuration.ts";
-import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import type { AccountLimit } from "../transport/account-limit.ts";
-import type { Witnessed } from "../transport/calls.ts";
-import type { NodeAddress } from "../transport/protocol.ts";
-import type { Status } from "../transport/status.ts";
-import { TransportError } from "../transport/transport-error.ts";
+import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
+import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
+import type { AccountLimit } from "../protocol/transport/account-limit.ts";
+import type { Witnessed } from "../protocol/transport/calls.ts";
+import type { NodeAddress } from "../protocol/transport/requests.ts";
+import type { Status } from "../protocol/transport/status.ts";
+import { within } from "../protocol/transport/time.ts";
+import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Cluster, NODES_MAX, witnessOf } from "./cluster.ts";
 import type { Nodes } from "./world.ts";
 

@@ -1,8 +1,8 @@
-import { clusterNameOf, firstSlotOf, groupNameAt } from "../log/slot.ts";
-import type { Cut } from "../log/splits.ts";
-import type { Members } from "../raft/configuration.ts";
-import { type Index, toIndex } from "../raft/types.ts";
-import type { Answer, Failure, NodeAddress } from "../transport/protocol.ts";
+import { clusterNameOf, firstSlotOf, groupNameAt } from "../core/log/slot.ts";
+import type { Cut } from "../core/log/splits.ts";
+import type { Members } from "../core/raft/configuration.ts";
+import { type Index, toIndex } from "../core/raft/types.ts";
+import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
 import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
 import type { SilentNodes } from "./hedging.ts";
 

@@ -1,6 +1,6 @@
-import { nullIfProblem } from "../http/problem.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { AnswerOf, DoneAnswer } from "../transport/answers.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import { nullIfProblem } from "../protocol/http/problem.ts";
+import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -10,7 +10,7 @@ import type {
   NodeAddress,
   SplitRequest,
   TransferRequest,
-} from "../transport/protocol.ts";
+} from "../protocol/transport/requests.ts";
 import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import { hedgeMsOf } from "./hedging.ts";

@@ -1,10 +1,8 @@
-import type { Context } from "hono";
-import type { AppEnv } from "../http/env.ts";
-import type { Problem } from "../http/problem.ts";
-import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../log/outcome.ts";
-import type { Command, Settings } from "../log/types.ts";
-import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import type { ResultOf } from "../transport/answers.ts";
+import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core/log/outcome.ts";
+import type { Command, Settings } from "../core/log/types.ts";
+import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
+import type { Problem } from "../protocol/http/problem.ts";
+import type { ResultOf } from "../protocol/transport/answers.ts";
 import type {
   Description,
   Moved,
@@ -13,27 +11,20 @@ import type {
   QueryAnswer,
   QueryRequest,
   QueryResult,
-} from "../transport/protocol.ts";
+} from "../protocol/transport/requests.ts";
 import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, ownCluster } from "./cluster.ts";
 import { type Found, Groups, type LogQuery } from "./groups.ts";
-import { HeldBytes } from "./held-bytes.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { Roster } from "./targets.ts";
-import { type Call, callOf, type World } from "./world.ts";
+import type { Call, World } from "./world.ts";
 
 /** A request together with its cluster. All of its calls to the cluster share one deadline. */
 export interface Visit {
   readonly api: Api;
   readonly call: Call;
   readonly cluster: Cluster;
-}
-
-/** Begins a visit that ends within `timeoutMs`. Throws the problem `misconfigured`. */
-export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<Visit> {
-  const call = callOf(c, api.world, timeoutMs);
-  return { api, call, cluster: await clusterFor(api, call) };
 }
 
 /** How long the check of a changed jurisdiction may take, ms. */
@@ -66,20 +57,13 @@ export interface Api {
   readonly router: Router;
   readonly groups: Groups;
   readonly roster: Roster;
-  readonly held: HeldBytes;
 }
 
 /** Creates the state of an isolate. */
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return {
-    world,
-    router,
-    groups: new Groups(router, roster),
-    roster,
-    held: new HeldBytes(() => world.now()),
-  };
+  return { world, router, groups: new Groups(router, roster), roster };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */

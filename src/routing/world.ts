@@ -1,14 +1,12 @@
-import type { Context } from "hono";
-import type { AppEnv, Env } from "../http/env.ts";
-import { type WorkingSet, workingSets } from "../http/payer.ts";
-import type { Identity } from "../raft/configuration.ts";
-import type { Index, NodeId } from "../raft/types.ts";
-import type { AnswerOf } from "../transport/answers.ts";
-import type { Witnessed } from "../transport/calls.ts";
-import type { Carried, NodeAddress, Reply, Request } from "../transport/protocol.ts";
-import type { Status } from "../transport/status.ts";
-import type { SlowCall } from "../transport/time.ts";
-import { type Place, placeOf } from "./regions.ts";
+import type { Identity } from "../core/raft/configuration.ts";
+import type { Index, NodeId } from "../core/raft/types.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import type { AnswerOf } from "../protocol/transport/answers.ts";
+import type { Witnessed } from "../protocol/transport/calls.ts";
+import type { Carried, NodeAddress, Reply, Request } from "../protocol/transport/requests.ts";
+import type { Status } from "../protocol/transport/status.ts";
+import type { SlowCall } from "../protocol/transport/time.ts";
+import type { Place } from "./regions.ts";
 
 /** What the Worker needs from the world around it. */
 export interface World {
@@ -36,33 +34,11 @@ export interface Call {
   /** What all of its requests to nodes carry. */
   readonly carried?: Carried;
   /** The pages that it gets count here. */
-  readonly workingSet?: WorkingSet | undefined;
+  readonly workingSet?: { add(bytes: number): void } | undefined;
   /** How long a request for the status waits for the last nodes: see `survey`. Absent: until the deadline. */
   readonly graceMs?: number;
   /** Set if its command may have happened in another group, before a split. */
   readonly mayHaveHappened?: true;
-}
-
-/** Begins a call with a deadline in `timeoutMs`. */
-export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Call {
-  const traceparent = c.get("traceparent");
-  const tenant = c.get("tenant");
-  const limits = c.get("limits");
-  const now = world.now();
-  return {
-    env: c.env,
-    nodes: world.nodes(c.env),
-    deadline: now + timeoutMs,
-    // A request that waited for its tenant's share began before the wait: its client may have sent it again meanwhile.
-    beganAt: c.get("heldSince") ?? now,
-    place: placeOf(c.req.raw),
-    workingSet: workingSets.get(c.req.raw),
-    carried: {
-      ...(traceparent !== undefined && { traceparent }),
-      ...(tenant && { tenant }),
-      ...(limits && { limits }),
-    },
-  };
 }
 
 export interface AskOptions {

@@ -7,8 +7,8 @@ import { Readable } from "node:stream";
 import { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { connectInspector, type Inspector } from "../../scripts/bench/inspector.ts";
-import { compatibilityDate } from "../../src/local/manifest.ts";
-import { modulesOf, workerScript } from "../../src/local/worker-script.ts";
+import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { modulesOf, workerScript } from "../../src/tools/local/worker-script.ts";
 import { makeFullLog, type Send, tenant, vars } from "./walk.ts";
 
 const measured = `import worker from "./worker.js";

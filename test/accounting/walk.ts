@@ -1,7 +1,7 @@
 /** Makes requests for all operations of the OpenAPI document, so that a new route or parameter is covered by itself. */
 import { SignJWT } from "jose";
-import { script } from "#page";
-import { pack } from "../../src/log/packed.ts";
+import { script } from "#dashboard";
+import { pack } from "../../src/core/log/packed.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -63,14 +63,14 @@ export const anonymous: Texts = { "CF-Connecting-IP": "192.0.2.1" };
 
 const json = "application/json";
 // The path is computed, because the types of the Worker and those of a local cluster don't fit into one program.
-const { Harness } = await import(`${import.meta.dirname}/../api/harness.ts`);
+const { Harness } = await import(`${import.meta.dirname}/../worker/api/harness.ts`);
 const document = (await new Harness().send("GET", "/openapi.json")).json;
 
 export const operations: readonly Operation[] = [
   ...Object.entries<Record<string, Operation>>(document.paths).flatMap(([path, item]) =>
     Object.entries(item).map(([method, operation]) => ({ ...operation, path, method: method.toUpperCase() })),
   ),
-  // `api/service/openapi.test.ts` shows that a deployment has no other routes outside of the document.
+  // `worker/api/service/openapi.test.ts` shows that a deployment has no other routes outside of the document.
   { operationId: "openapi", method: "GET", path: "/openapi.json", responses: {} },
   {
     operationId: "mcp",

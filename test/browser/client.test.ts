@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { bundleWorker } from "../../src/local/bundle.ts";
+import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { scenarios } from "../client/scenarios/scenarios.ts";
 import { useScene } from "./scene.ts";
 

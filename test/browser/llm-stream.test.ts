@@ -1,6 +1,6 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import { crashLeader } from "../../src/local/requests.ts";
+import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";
 

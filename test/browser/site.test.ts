@@ -1,8 +1,8 @@
 import { afterAll, expect, test } from "vitest";
 import { brokenLinks } from "../docs/broken-links.ts";
 import { type OpenPage, useChromium } from "./chromium.ts";
+import { expectInSight, expectSound } from "./dashboard/seen-page.ts";
 import { startDocsSite } from "./docs-site.ts";
-import { expectInSight, expectSound } from "./page/seen-page.ts";
 
 const site = await startDocsSite();
 afterAll(site.stop);

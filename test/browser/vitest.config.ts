@@ -1,9 +1,9 @@
 import { defineConfig } from "vitest/config";
-import { buildPage } from "../../scripts/build-page.ts";
+import { buildDashboard } from "../../scripts/build-dashboard.ts";
 import { LongFirst } from "../suite/order.ts";
 
 // The Worker imports it.
-buildPage();
+buildDashboard();
 
 /** These tests need a real Chromium, which not every machine has. So they are not among the projects of `/vitest.config.ts`. */
 export default defineConfig({

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { describeError } from "../../src/cli/failure.ts";
+import { describeError } from "../../src/tools/cli/failure.ts";
 import { statusOf } from "../cluster/requests.ts";
 import type { History } from "./history.ts";
 import { judge } from "./oracle/judge.ts";

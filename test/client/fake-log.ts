@@ -1,10 +1,10 @@
-import { appendedJson } from "../../src/http/records-out/schemas.ts";
-import { decide } from "../../src/log/decide.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
-import type { Command, ProducerTuple } from "../../src/log/types.ts";
+import { decide } from "../../src/core/log/decide.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { Command, ProducerTuple } from "../../src/core/log/types.ts";
+import { appendedJson } from "../../src/protocol/records/schemas.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
-import { begun, lastIndex, run } from "../storage/fixture.ts";
-import { memoryStorage } from "../storage/node-database.ts";
+import { begun, lastIndex, run } from "../node/storage/fixture.ts";
+import { memoryStorage } from "../node/storage/node-database.ts";
 
 /** An append, as a session sends it. */
 export interface Append {

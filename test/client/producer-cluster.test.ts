@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
-import { crashLeader } from "../../src/local/requests.ts";
+import { crashLeader } from "../../src/tools/local/requests.ts";
 import { Line } from "../chaos/world/line.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { Random } from "../simulation/world/random.ts";

@@ -1,7 +1,7 @@
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { Problem, problemBody, problemResponse } from "../../src/http/problem.ts";
-import type { ProblemName } from "../../src/http/problem-table.ts";
+import { Problem, problemBody, problemResponse } from "../../src/protocol/http/problem.ts";
+import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Append, FakeLog } from "./fake-log.ts";
 
 /**

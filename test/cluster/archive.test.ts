@@ -2,8 +2,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { startTimberline } from "../../src/testing.ts";
-import { Program } from "../cli/program.ts";
+import { startTimberline } from "../../src/tools/testing.ts";
+import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog } from "./requests.ts";
 

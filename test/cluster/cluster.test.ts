@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { crashLeader } from "../../src/local/requests.ts";
-import { RECORD_BYTES_MAX } from "../../src/log/limits.ts";
+import { RECORD_BYTES_MAX } from "../../src/core/log/limits.ts";
+import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, places, readFrom, send } from "./requests.ts";
 

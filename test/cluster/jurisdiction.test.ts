@@ -2,10 +2,10 @@ import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { groupsIn } from "../../src/wording/health.ts";
-import { Program } from "../cli/program.ts";
-import { Receiver } from "../streams/subscriptions/receiver.ts";
+import { groupsIn } from "../../src/client/wording/health.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { Receiver } from "../dispatcher/receiver.ts";
+import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 
 const entryPoint = fileURLToPath(new URL("worker/worker.ts", import.meta.url));

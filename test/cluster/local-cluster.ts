@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
-import { type ClusterOptions, startCluster } from "../../src/local/cluster.ts";
-import { Distance, Platform } from "../../src/local/requests.ts";
-import type { Runtime } from "../../src/local/runtime.ts";
+import { type ClusterOptions, startCluster } from "../../src/tools/local/cluster.ts";
+import { Distance, Platform } from "../../src/tools/local/requests.ts";
+import type { Runtime } from "../../src/tools/local/runtime.ts";
 
 type Options = Pick<ClusterOptions, "vars" | "entryPoint" | "onLog" | "strict"> & {
   /** Three, if it is not given. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { currentLeader } from "../../src/local/requests.ts";
+import { currentLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
 

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import { crashLeader } from "../../src/local/requests.ts";
+import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const cluster = useCluster();

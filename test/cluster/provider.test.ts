@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "vitest";
-import { Provider } from "../http/provider.ts";
-import { Signer } from "../http/signer.ts";
+import { Provider } from "../worker/http/provider.ts";
+import { Signer } from "../worker/http/signer.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const provider = new Provider();

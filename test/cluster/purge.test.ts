@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { Program } from "../cli/program.ts";
+import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, send } from "./requests.ts";
 

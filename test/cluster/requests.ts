@@ -1,4 +1,4 @@
-import { untilServed } from "../../src/local/requests.ts";
+import { untilServed } from "../../src/tools/local/requests.ts";
 
 interface Answer {
   readonly status: number;

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { slotOf } from "../../src/log/slot.ts";
-import { Program } from "../cli/program.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import { Program } from "../tools/cli/program.ts";
 import { LocalCluster } from "./local-cluster.ts";
 
 const runbook = readFileSync(new URL("../../docs/guides/incidents.md", import.meta.url), "utf8");

@@ -2,8 +2,8 @@ import { fileURLToPath } from "node:url";
 import { sign } from "hono/jwt";
 import { beforeAll, expect, test } from "vitest";
 import { type Cluster, Timberline } from "../../src/client/index.ts";
-import { groupsIn } from "../../src/wording/health.ts";
-import { Program } from "../cli/program.ts";
+import { groupsIn } from "../../src/client/wording/health.ts";
+import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const vars = { ADMIN_TOKEN: "an-administrator", JWT_SECRET: "a secret of a good length, for tests" };

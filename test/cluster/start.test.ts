@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
-import { lockDataDirectory } from "../../src/local/data-lock.ts";
-import { type Ended, entry, Run } from "../cli/program.ts";
+import { lockDataDirectory } from "../../src/tools/local/data-lock.ts";
+import { type Ended, entry, Run } from "../tools/cli/program.ts";
 import { holdUsualPort } from "./usual-port.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-start-"));

@@ -1,7 +1,7 @@
 import { createPublicKey, type JsonWebKey, verify } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { crashLeader } from "../../src/local/requests.ts";
-import { done, type Notification, Receiver } from "../streams/subscriptions/receiver.ts";
+import { crashLeader } from "../../src/tools/local/requests.ts";
+import { done, type Notification, Receiver } from "../dispatcher/receiver.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, statusOf } from "./requests.ts";
 

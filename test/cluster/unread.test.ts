@@ -32,7 +32,7 @@ function openTail(log: string, token: string): Promise<Socket | null> {
   });
 }
 
-// These tests also check that the runtime reports its buffers as src/sessions/unread.ts expects.
+// These tests also check that the runtime reports its buffers as src/node/sessions/unread.ts expects.
 test.each(["open", "closed"])(
   "unread %s sockets take their tenant's room until they are lost",
   async (log) => {

@@ -1,6 +1,6 @@
 import { DurableStream, FetchError, IdempotentProducer, stream } from "@durable-streams/client";
 import { describe, expect, test } from "vitest";
-import { currentLeader } from "../../src/local/requests.ts";
+import { currentLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { send } from "../cluster/requests.ts";
 

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runConformanceTests } from "@durable-streams/server-conformance-tests";
 import { afterAll, beforeAll, expect, type RunnerTask } from "vitest";
-import { prepareSuite } from "../../src/cli/rehearse/suite-options.ts";
-import { startCluster } from "../../src/local/cluster.ts";
-import { Platform } from "../../src/local/requests.ts";
-import type { Runtime } from "../../src/local/runtime.ts";
+import { prepareSuite } from "../../src/tools/cli/rehearse/suite-options.ts";
+import { startCluster } from "../../src/tools/local/cluster.ts";
+import { Platform } from "../../src/tools/local/requests.ts";
+import type { Runtime } from "../../src/tools/local/runtime.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-conformance-"));
 let cluster: Runtime | null = null;

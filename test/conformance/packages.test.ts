@@ -12,7 +12,7 @@ import { sign } from "hono/jwt";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { Timberline } from "../../src/client/index.ts";
-import { bearer, crashLeader } from "../../src/local/requests.ts";
+import { bearer, crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
 const ADMIN_TOKEN = "an-admin-token";

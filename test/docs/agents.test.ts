@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { compatibilityDate } from "../../src/local/manifest.ts";
-import { type Runtime, startRuntime } from "../../src/local/runtime.ts";
+import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
 import { filesOf } from "./page.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -29,7 +29,7 @@ const entry = `
   import { client } from "timberline";
   import { Assistant as Guide } from "./assistant.ts";
   import app, * as worker from "./worker.ts";
-  import { strictObject, strictWorker } from "${root}/src/strict/strict.ts";
+  import { strictObject, strictWorker } from "${root}/src/tools/strict/strict.ts";
   export const TimberlineNode = strictObject(worker.TimberlineNode);
   export const TimberlineDeliverer = strictObject(worker.TimberlineDeliverer);
   export class Assistant extends Guide {

@@ -27,5 +27,5 @@ export function linkPackages(directory: string): void {
   );
   symlinkSync(join(standIns, "wrangler"), join(binaries, "wrangler"));
   symlinkSync(root, join(modules, "timberline"));
-  symlinkSync(join(root, "dist/cli/cli.js"), join(binaries, "timberline"));
+  symlinkSync(join(root, "dist/tools/cli/cli.js"), join(binaries, "timberline"));
 }

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { Run } from "../cli/program.ts";
+import { Run } from "../tools/cli/program.ts";
 import { standIns } from "./packages.ts";
 
 /** The commands that start a cluster. */

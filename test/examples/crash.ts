@@ -1,5 +1,5 @@
-import { currentLeader, untilServed } from "../../src/local/requests.ts";
-import { groupIdAt, SLOTS, slotOf } from "../../src/log/slot.ts";
+import { groupIdAt, SLOTS, slotOf } from "../../src/core/log/slot.ts";
+import { currentLeader, untilServed } from "../../src/tools/local/requests.ts";
 
 /** Crashes the leader that has a log, in a local cluster that began with this many groups. */
 export async function crashLeaderOf(url: string, log: string, groups: number): Promise<void> {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { Store } from "../../examples/projects/key-value/store.ts";
 import { Queue } from "../../examples/projects/work-queue/queue.ts";
 import { type Log, Timberline } from "../../src/client/index.ts";
-import { type LocalTimberline, startTimberline } from "../../src/testing.ts";
+import { type LocalTimberline, startTimberline } from "../../src/tools/testing.ts";
 import { Example } from "./example.ts";
 
 let timberline: LocalTimberline;

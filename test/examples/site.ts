@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll } from "vitest";
-import { Run } from "../cli/program.ts";
+import { Run } from "../tools/cli/program.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 

@@ -1,4 +1,4 @@
-import type { Entry, Index, NodeId, Term } from "../../src/raft/types.ts";
+import type { Entry, Index, NodeId, Term } from "../../src/core/raft/types.ts";
 import type { Applied, NodeState } from "./node-state.ts";
 
 /** Past events that the present state does not show, as far as an invariant needs them. */

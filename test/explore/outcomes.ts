@@ -1,5 +1,5 @@
-import type { Message } from "../../src/raft/messages.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import type { Message } from "../../src/core/raft/messages.ts";
+import type { Entry } from "../../src/core/raft/types.ts";
 import { type History, recorded } from "./history.ts";
 import { Interned, Shapes } from "./interned.ts";
 import { type Applied, apply, applyDurably, type Input, localKinds, type NodeState } from "./node-state.ts";

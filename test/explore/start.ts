@@ -1,5 +1,5 @@
-import { toIndex } from "../../src/raft/types.ts";
-import { type Image, imageOf } from "../raft/harness/disk.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import { type Image, imageOf } from "../core/raft/harness/disk.ts";
 
 /** Each node's disk at the start, by `id - 1`. */
 export type Start = readonly Image[];

@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { bundleWorker } from "../../src/local/bundle.ts";
-import { compatibilityDate } from "../../src/local/manifest.ts";
+import { bundleWorker } from "../../src/tools/local/bundle.ts";
+import { compatibilityDate } from "../../src/tools/local/manifest.ts";
 
 const nodes = { type: "durable-object", worker: "timberline", exportName: "TimberlineNode" } as const;
 const deliverers = { ...nodes, exportName: "TimberlineDeliverer" } as const;

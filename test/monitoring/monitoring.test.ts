@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { untilServed } from "../../src/local/requests.ts";
+import { untilServed } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { appendText, createLog, readFrom } from "../cluster/requests.ts";
 

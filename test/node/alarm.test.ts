@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Alarm } from "../../src/node/object/alarm.ts";
+import { Alarm } from "../../src/protocol/platform/alarm.ts";
 import { create, options } from "./leader.ts";
 import { once, Trio } from "./trio.ts";
 

@@ -1,12 +1,12 @@
 import { expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { costMs } from "../../src/transport/pace.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { costMs } from "../../src/protocol/transport/pace.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 const partBytes = 200_000;
 

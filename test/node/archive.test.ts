@@ -1,16 +1,16 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { ITEM_BYTES } from "../../src/log/documents.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import type { LogView } from "../../src/log/view.ts";
-import type { ArchiveOptions } from "../../src/node/archive/archiver.ts";
+import { ITEM_BYTES } from "../../src/core/log/documents.ts";
+import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import type { LogView } from "../../src/core/log/view.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Answer, Page, PageQuery, PageStart } from "../../src/transport/protocol.ts";
-import { appendTo, forkOf } from "../storage/fixture.ts";
+import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, Page, PageQuery, PageStart } from "../../src/protocol/transport/requests.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
+import { appendTo, forkOf } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 const archive: ArchiveOptions = {

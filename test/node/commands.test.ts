@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/log/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/core/log/types.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 /** Appends to the log "a", each only where its tail is the number given. */

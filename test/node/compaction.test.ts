@@ -1,11 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Message } from "../../src/core/raft/messages.ts";
+import { type Entry, toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { type Entry, toIndex } from "../../src/raft/types.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { between } from "../raft/harness/messages.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { between } from "../core/raft/harness/messages.ts";
+import { answersOf, FakeHost } from "./fake-host.ts";
+import { Leader, options as leaderOptions } from "./leader.ts";
 import {
   appendTo,
   begun,
@@ -16,10 +18,8 @@ import {
   noop,
   persist,
   run,
-} from "../storage/fixture.ts";
-import { memoryStorage } from "../storage/node-database.ts";
-import { answersOf, FakeHost } from "./fake-host.ts";
-import { Leader, options as leaderOptions } from "./leader.ts";
+} from "./storage/fixture.ts";
+import { memoryStorage } from "./storage/node-database.ts";
 
 const options = { ...leaderOptions, tailEntries: 3, deadRowsMax: 2 };
 

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { Tail } from "../../src/node/chores/compaction.ts";
-import { createEntry } from "../../src/raft/messages.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { persist } from "../storage/fixture.ts";
+import { createEntry } from "../../src/core/raft/messages.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import { Tail } from "../../src/node/tasks/compaction.ts";
+import { persist } from "./storage/fixture.ts";
 
 function write(tail: Tail, index: number, bytes: number): void {
   tail.written(persist({ append: [createEntry(toIndex(index), 1, "command", new Uint8Array(bytes))] }));

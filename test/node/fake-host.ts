@@ -1,13 +1,13 @@
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import type { Message } from "../../src/core/raft/messages.ts";
+import type { NodeId } from "../../src/core/raft/types.ts";
 import type { Host, ObjectStore } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/options.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { NodeId } from "../../src/raft/types.ts";
-import type { Ballast } from "../../src/storage/database.ts";
-import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
-import { UnsyncedDatabase } from "../storage/unsynced-database.ts";
+import type { Ballast } from "../../src/node/storage/database.ts";
+import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
+import { UnsyncedDatabase } from "./storage/unsynced-database.ts";
 
 interface Timer {
   readonly at: number;

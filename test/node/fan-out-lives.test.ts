@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import { type Command, toSeq } from "../../src/log/types.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import { type Command, toSeq } from "../../src/core/log/types.ts";
+import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { type NodeId, toIndex } from "../../src/raft/types.ts";
-import type { Page } from "../../src/transport/protocol.ts";
-import { appendTo, forkOf } from "../storage/fixture.ts";
+import type { Page } from "../../src/protocol/transport/requests.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
+import { appendTo, forkOf } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 /** A node that lags behind soon gets a snapshot, and dead rows are removed bit by bit. */

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
-import { type LogId, toSeq } from "../../src/log/types.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { type LogId, toSeq } from "../../src/core/log/types.ts";
+import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { type NodeId, toIndex } from "../../src/raft/types.ts";
-import { appendTo } from "../storage/fixture.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn } from "./follower.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 const options = {

@@ -1,13 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
-import { type Command, type LogId, toSeq } from "../../src/log/types.ts";
+import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import { type Command, type LogId, toSeq } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import type { Replica, TailPosition } from "../../src/node/reading/replica.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { StorageError } from "../../src/storage/contract.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { Replica } from "../../src/node/reading/replica.ts";
+import { StorageError } from "../../src/node/storage/contract.ts";
+import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 const options = { pageRecords: 10, pageBytes: 200, roundBytes: 2_000, stallMs: 5_000 };
 

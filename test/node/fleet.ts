@@ -1,9 +1,9 @@
+import type { Message } from "../../src/core/raft/messages.ts";
+import type { NodeId } from "../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/options.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { NodeId } from "../../src/raft/types.ts";
-import type { Answer, NodeAddress, Request } from "../../src/transport/protocol.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
 import { FakeHost } from "./fake-host.ts";
 import type { MemoryBucket } from "./memory-bucket.ts";
 

@@ -1,8 +1,9 @@
-import { decodeRecords } from "../../src/log/records.ts";
-import { type LogId, toSeq } from "../../src/log/types.ts";
-import type { Subscriber, TailEnd, TailPosition } from "../../src/node/reading/replica.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Page } from "../../src/transport/protocol.ts";
+import { decodeRecords } from "../../src/core/log/records.ts";
+import { type LogId, toSeq } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Subscriber } from "../../src/node/reading/replica.ts";
+import type { TailEnd, TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import type { Page } from "../../src/protocol/transport/requests.ts";
 
 interface Got {
   readonly seq: number;

@@ -1,15 +1,15 @@
 import { describe, expect, it, vi } from "vitest";
-import type { Command } from "../../src/log/types.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { Node } from "../../src/node/node.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { Ballast } from "../../src/storage/database.ts";
-import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import { updateNode } from "../../src/storage/sqlite-node.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { begun } from "../storage/fixture.ts";
-import { NodeDatabase } from "../storage/node-database.ts";
+import { Ballast } from "../../src/node/storage/database.ts";
+import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import { updateNode } from "../../src/node/storage/sqlite-node.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { FakeHost } from "./fake-host.ts";
 import { append, create, Leader, options, page } from "./leader.ts";
+import { begun } from "./storage/fixture.ts";
+import { NodeDatabase } from "./storage/node-database.ts";
 import { Trio } from "./trio.ts";
 
 /** A node that leads alone, after SQLite itself has refused one of its appends. */

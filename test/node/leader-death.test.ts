@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Answer } from "../../src/transport/protocol.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { create } from "./leader.ts";
 import { once, Trio } from "./trio.ts";
 

@@ -1,15 +1,15 @@
 import { expect } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { newestFormat } from "../../src/core/raft/format.ts";
+import type { Message } from "../../src/core/raft/messages.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/options.ts";
-import { newestFormat } from "../../src/raft/format.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Ballast } from "../../src/storage/database.ts";
-import type { Answer, PageQuery, QueryRequest, Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { Ballast } from "../../src/node/storage/database.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf, FakeHost } from "./fake-host.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 const plainOptions: NodeOptions = {
   electionTimeoutMs: 1_000,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { MemberMeasures } from "../../src/transport/status.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { MemberMeasures } from "../../src/protocol/transport/status.ts";
 import { append, create, Leader, page } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { once, Trio } from "./trio.ts";
 
 function measuresOf({ node }: Pick<Leader, "node">): MemberMeasures {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { newestFormat } from "../../src/raft/format.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { between } from "../raft/harness/messages.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { newestFormat } from "../../src/core/raft/format.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { between } from "../core/raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 /** Of node 2, which leads with an empty log. */
 const heartbeat = between(2, 1).in(2).append({ round: 1 });

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { noLimits } from "../../src/log/documents.ts";
-import { SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { noLimits } from "../../src/core/log/documents.ts";
+import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
-import type { Answer, Carried } from "../../src/transport/protocol.ts";
-import { appendTo, everything } from "../storage/fixture.ts";
+import type { Answer, Carried } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
+import { appendTo, everything } from "./storage/fixture.ts";
 
 const drowsy = { ...options, sleepAfterMs: 500 };
 const names = Array.from({ length: 120 }, (_, at) => `log-${at}`);

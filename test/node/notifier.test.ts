@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from "vitest";
-import { SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
-import { toIndex } from "../../src/raft/types.ts";
 import { append, create, Leader, options } from "./leader.ts";
 
 const command = (command: Command) => ({ kind: "command", command }) as const;

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { APP_SNAPSHOT_KEY } from "../../src/log/documents.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { APP_SNAPSHOT_KEY } from "../../src/core/log/documents.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
-import { optionsFrom } from "../../src/node/options.ts";
-import { appendTo, snapshotOf } from "../storage/fixture.ts";
+import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
+import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
 const { tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax } = optionsFrom({});
 const options = { ...leaderOptions, tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax };

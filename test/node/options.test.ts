@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { rankIn } from "../../src/node/chores/placement.ts";
-import { optionsFrom, testKnobs } from "../../src/node/options.ts";
+import { rankIn } from "../../src/node/tasks/placement.ts";
+import { optionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
 
 const vars = {
   LOCAL: "on",

@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from "vitest";
-import { decide } from "../../src/log/decide.ts";
-import { decodeRecords } from "../../src/log/records.ts";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command, CreateEntry } from "../../src/log/types.ts";
+import { decide } from "../../src/core/log/decide.ts";
+import { decodeRecords } from "../../src/core/log/records.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command, CreateEntry } from "../../src/core/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
-import type { Page, PageQuery, QueryResult } from "../../src/transport/protocol.ts";
-import { appendTo, begun, command, everything, forkOf, persist, run } from "../storage/fixture.ts";
-import { memoryStorage } from "../storage/node-database.ts";
+import type { Page, PageQuery, QueryResult } from "../../src/protocol/transport/requests.ts";
+import { appendTo, begun, command, everything, forkOf, persist, run } from "./storage/fixture.ts";
+import { memoryStorage } from "./storage/node-database.ts";
 
 const remove = (name: string): Command => ({ kind: "delete", name });
 

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, it, vi } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { createEntry, isIntact } from "../../src/core/raft/messages.ts";
+import { type Entry, toIndex } from "../../src/core/raft/types.ts";
 import { RecentEntries } from "../../src/node/reading/recent.ts";
-import { createEntry, isIntact } from "../../src/raft/messages.ts";
-import { type Entry, toIndex } from "../../src/raft/types.ts";
-import type { Storage } from "../../src/storage/contract.ts";
-import { appendTo, begun, persist } from "../storage/fixture.ts";
-import { memoryStorage } from "../storage/node-database.ts";
+import type { Storage } from "../../src/node/storage/contract.ts";
 import { options } from "./leader.ts";
+import { appendTo, begun, persist } from "./storage/fixture.ts";
+import { memoryStorage } from "./storage/node-database.ts";
 import { Trio } from "./trio.ts";
 
 interface Step {

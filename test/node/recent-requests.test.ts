@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { RecentRequests } from "../../src/node/requests/recent-requests.ts";
 import { Ticket } from "../../src/node/requests/waiting.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import { filled, low } from "./splitting.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 test("two copies of an append get one answer, whether the first is in flight or answered", () => {
   const fleet = filled();

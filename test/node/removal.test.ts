@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { append, create, Leader, options } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 it("a leader removes dead rows in steps, and pauses between them", () => {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import {

@@ -1,16 +1,16 @@
 import { describe, expect, it, vi } from "vitest";
-import { type LogId, toSeq } from "../../src/log/types.ts";
+import { type LogId, toSeq } from "../../src/core/log/types.ts";
+import type { Message } from "../../src/core/raft/messages.ts";
+import { type Entry, type Index, toIndex } from "../../src/core/raft/types.ts";
 import type { Node } from "../../src/node/node.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { type Entry, type Index, toIndex } from "../../src/raft/types.ts";
-import { SqliteView } from "../../src/storage/sqlite-view.ts";
-import type { Page } from "../../src/transport/protocol.ts";
-import { between } from "../raft/harness/messages.ts";
-import { appendTo, command, configuration, madeLog, noop } from "../storage/fixture.ts";
+import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
+import type { Page } from "../../src/protocol/transport/requests.ts";
+import { between } from "../core/raft/harness/messages.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener } from "./follower.ts";
 import { options } from "./leader.ts";
+import { appendTo, command, configuration, madeLog, noop } from "./storage/fixture.ts";
 
 const tailOptions = {
   pageRecords: 10,

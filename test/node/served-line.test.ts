@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { servedLine } from "../../src/node/measures.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader, page } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
-import { createCommand } from "../../src/log/state.ts";
+import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { command, madeLog, noop } from "../storage/fixture.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf as ask, FakeHost } from "./fake-host.ts";
 import { options as leaderOptions } from "./leader.ts";
+import { command, madeLog, noop } from "./storage/fixture.ts";
 import { once, Trio } from "./trio.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };

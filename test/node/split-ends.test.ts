@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Request } from "../../src/transport/protocol.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import { batch, filled, high, isBorn, low, newNodes, options, splitWithout, stepOf } from "./splitting.ts";

@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import {
@@ -23,6 +22,7 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 

@@ -1,11 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { BACKUPS_LOG } from "../../src/log/limits.ts";
-import { slotOf } from "../../src/log/slot.ts";
-import { NEVER, splitsIn } from "../../src/log/splits.ts";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import { NEVER, splitsIn } from "../../src/core/log/splits.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
-import { appendTo } from "../storage/fixture.ts";
 import { answersOf } from "./fake-host.ts";
 import { Fleet } from "./fleet.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
@@ -28,6 +27,7 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 describe("a split", () => {
   test("moves the upper half to a group that is born asleep, and needs no election", () => {

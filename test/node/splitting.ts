@@ -1,13 +1,13 @@
 import { expect } from "vitest";
-import { slotOf } from "../../src/log/slot.ts";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Query, Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Query, Request } from "../../src/protocol/transport/requests.ts";
 import { Fleet } from "./fleet.ts";
 import { options as plain } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 export const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, tailEntries: 2 };
 const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);

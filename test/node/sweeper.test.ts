@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import { type Settings, toSeq } from "../../src/log/types.ts";
-import type { Life } from "../../src/log/view.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import { type Settings, toSeq } from "../../src/core/log/types.ts";
+import type { Life } from "../../src/core/log/view.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 const told = (name: string, parts: Partial<Settings>): Request => ({

@@ -6,20 +6,20 @@ import {
   ITEM_BYTES,
   type Limits,
   noLimits,
-} from "../../src/log/documents.ts";
-import { ALIASES_LOG, TENANTS_LOG } from "../../src/log/limits.ts";
-import { aliasCommand } from "../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+} from "../../src/core/log/documents.ts";
+import { ALIASES_LOG, TENANTS_LOG } from "../../src/core/log/limits.ts";
+import { aliasCommand } from "../../src/core/log/slot.ts";
+import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { SqliteView } from "../../src/storage/sqlite-view.ts";
-import { Pace } from "../../src/transport/pace.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { appendTo, forkOf, snapshotOf } from "../storage/fixture.ts";
+import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
+import { Pace } from "../../src/protocol/transport/pace.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
+import { appendTo, forkOf, snapshotOf } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 const roomy = { ...options, requestsMax: 4_096, readersMax: 2_048, uncommittedBytesMax: 16_777_216 };

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Ticket } from "../../src/node/requests/waiting.ts";
-import type { Answer } from "../../src/transport/protocol.ts";
+import type { Answer } from "../../src/protocol/transport/requests.ts";
 
 const late: Answer = { kind: "failure", reason: "timeout", leader: null };
 

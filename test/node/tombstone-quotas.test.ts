@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { ITEM_BYTES, noLimits } from "../../src/log/documents.ts";
-import { PRODUCER_MEMORY_MS, SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/log/limits.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { ITEM_BYTES, noLimits } from "../../src/core/log/documents.ts";
+import { PRODUCER_MEMORY_MS, SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
-import { appendTo, everything } from "../storage/fixture.ts";
 import { Leader, options } from "./leader.ts";
+import { appendTo, everything } from "./storage/fixture.ts";
 
 const quotaBytes = 20 * ITEM_BYTES;
 

@@ -1,12 +1,12 @@
+import type { Message } from "../../src/core/raft/messages.ts";
+import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/options.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { type NodeId, toIndex } from "../../src/raft/types.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
-import type { UnsyncedDatabase } from "../storage/unsynced-database.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf, FakeHost } from "./fake-host.ts";
 import { options as plainOptions } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
+import type { UnsyncedDatabase } from "./storage/unsynced-database.ts";
 
 /** Something on its way from one node to another. */
 interface Call {

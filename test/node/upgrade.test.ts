@@ -1,13 +1,13 @@
 import { describe, expect, it, vi } from "vitest";
-import type { LogEntry } from "../../src/log/types.ts";
-import { firstFormat, newestFormat } from "../../src/raft/format.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import type { Request } from "../../src/transport/protocol.ts";
+import type { LogEntry } from "../../src/core/log/types.ts";
+import { firstFormat, newestFormat } from "../../src/core/raft/format.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader } from "./leader.ts";
 
 // The program of these tests is a later one, whose deletions need a second format.
-vi.mock("../../src/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
-vi.mock("../../src/log/format-of.ts", () => ({
+vi.mock("../../src/core/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
+vi.mock("../../src/core/log/format-of.ts", () => ({
   formatOf: ({ kind }: LogEntry) => (kind === "delete" ? 2 : 1),
 }));
 

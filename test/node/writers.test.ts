@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type WriterOptions, Writers } from "../../src/node/chores/writers.ts";
+import { Writers } from "../../src/node/tasks/writers.ts";
+import type { WriterOptions } from "../../src/protocol/platform/node-options.ts";
 
 const options: WriterOptions = { windowMs: 100, windows: 3, share: 0.6, appendsMin: 5, coolDownMs: 200 };
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
 import { asking, described, doing, filled, low, options } from "./splitting.ts";
+import { appendTo } from "./storage/fixture.ts";
 
 const writing = { ...options, writesForReads: true, sleepAfterMs: 0, readersMax: 100, requestsMax: 100 };
 

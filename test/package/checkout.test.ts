@@ -10,7 +10,7 @@ const root = join(import.meta.dirname, "../..");
 test("the first npx timberline in a checkout does not build it again", async () => {
   const cache = mkdtempSync(join(tmpdir(), "timberline-npx-"));
   onTestFinished(() => rmSync(cache, { recursive: true }));
-  const builtAt = () => statSync(join(root, "dist/cli/cli.js")).mtimeMs;
+  const builtAt = () => statSync(join(root, "dist/tools/cli/cli.js")).mtimeMs;
   const before = builtAt();
   const { stdout } = await promisify(execFile)("npx", ["--cache", cache, "timberline", "--version"], {
     cwd: root,

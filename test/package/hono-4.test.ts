@@ -1,8 +1,8 @@
 import { cpSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, inject, test } from "vitest";
-import { withCluster } from "../../src/local/cluster.ts";
-import { honoRanges } from "../../src/local/manifest.ts";
+import { withCluster } from "../../src/tools/local/cluster.ts";
+import { honoRanges } from "../../src/tools/local/manifest.ts";
 import { compilers, Project } from "./project.ts";
 
 const project = new Project();

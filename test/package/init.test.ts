@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Run } from "../cli/program.ts";
 import { holdUsualPort } from "../cluster/usual-port.ts";
+import { Run } from "../tools/cli/program.ts";
 
 const run = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), "timberline-init-"));
@@ -51,7 +51,7 @@ storage = "sqlite"
 
 describe("the project that timberline init makes", () => {
   beforeAll(async () => {
-    const program = join(import.meta.dirname, "../../dist/cli/cli.js");
+    const program = join(import.meta.dirname, "../../dist/tools/cli/cli.js");
     const { stdout } = await run(process.execPath, [program, "init", "My.Log"], { cwd: directory });
     expect(stdout).toContain("npm install\n  npm start\n");
     await run("npm", ["install"], { cwd });

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
-import { Run } from "../cli/program.ts";
+import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
 /** Bytes of the compressed client, at most. */
@@ -58,7 +58,7 @@ describe("the client", () => {
     const { metafile } = await bundled();
     const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
     expect(files.filter((path) => dirname(path) !== "timberline/dist/client")).toEqual([
-      "timberline/dist/soft-invariant.js",
+      "timberline/dist/core/soft-invariant.js",
     ]);
   });
 
@@ -79,7 +79,7 @@ test("a page that imports the transport of timberline/ai gets neither the client
 });
 
 test("a cluster for tests runs without a bundler", async () => {
-  const { startTimberline } = await import(project.installed("dist/testing.js"));
+  const { startTimberline } = await import(project.installed("dist/tools/testing.js"));
   const cluster = await startTimberline({ nodes: 1 });
   try {
     expect((await fetch(`${cluster.url}/readyz`)).status).toBe(200);
@@ -102,7 +102,7 @@ test("a local rehearsal takes every step", async () => {
   ];
   // It finds wrangler and the public suite in the current directory.
   const program = spawn(process.execPath, [
-    project.installed("dist/cli/cli.js"),
+    project.installed("dist/tools/cli/cli.js"),
     "rehearse",
     "--local",
     ...options,

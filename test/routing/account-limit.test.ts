@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { objectNodes } from "../../src/routing/isolate.ts";
-import { Harness, problem } from "../api/harness.ts";
+import { Harness, problem } from "../worker/api/harness.ts";
 
 const free = (what: string) => `Exceeded allowed ${what} in Durable Objects free tier.`;
 const cap = "Exceeded the account's spending cap for Durable Objects.";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { Harness, problem } from "../api/harness.ts";
+import { Harness, problem } from "../worker/api/harness.ts";
 
 const headers = { "Content-Type": "application/json" };
 const inRegions = (...regions: string[]) => regions.map((region) => ({ region }));

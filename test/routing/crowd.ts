@@ -1,14 +1,14 @@
 import { setImmediate } from "node:timers/promises";
-import type { Env } from "../../src/http/env.ts";
-import { formatOffset, parseOffset } from "../../src/http/stream-offset.ts";
-import { answerWish, type PageCache } from "../../src/routing/page-cache.ts";
+import { formatOffset, parseOffset } from "../../src/protocol/http/stream-offset.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
+import type { AnswerOf } from "../../src/protocol/transport/answers.ts";
+import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/protocol/transport/requests.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import type { AskOptions, World } from "../../src/routing/world.ts";
-import { StandInCache } from "../../src/strict/cache.ts";
-import { createWholeApp } from "../../src/timberline.ts";
-import type { AnswerOf } from "../../src/transport/answers.ts";
-import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/transport/protocol.ts";
-import { FakeNodes } from "../api/fake-nodes.ts";
+import { StandInCache } from "../../src/tools/strict/cache.ts";
+import { answerWish, type PageCache } from "../../src/worker/reading/page-cache.ts";
+import { createWholeApp } from "../../src/worker/timberline.ts";
+import { FakeNodes } from "../worker/api/fake-nodes.ts";
 
 /** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */
 export function withCache(world: World, env: Partial<Env>, cache = new StandInCache(world.now)) {

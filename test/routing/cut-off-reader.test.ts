@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { from, plain, Streams } from "../streams/streams.ts";
+import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const nearNode3 = { latitude: "50.08", longitude: "14.43" };
 

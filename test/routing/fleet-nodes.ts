@@ -1,16 +1,16 @@
 import { expect } from "vitest";
-import { slotOf } from "../../src/log/slot.ts";
-import type { NodeOptions } from "../../src/node/options.ts";
-import { toIndex } from "../../src/raft/types.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import { type AnswerOf, answerTo } from "../../src/protocol/transport/answers.ts";
+import type { Witnessed } from "../../src/protocol/transport/calls.ts";
+import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/protocol/transport/requests.ts";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
-import { type AnswerOf, answerTo } from "../../src/transport/answers.ts";
-import type { Witnessed } from "../../src/transport/calls.ts";
-import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/transport/protocol.ts";
-import { TransportError } from "../../src/transport/transport-error.ts";
-import { Harness } from "../api/harness.ts";
 import { Fleet } from "../node/fleet.ts";
 import { options } from "../node/leader.ts";
 import type { MemoryBucket } from "../node/memory-bucket.ts";
+import { Harness } from "../worker/api/harness.ts";
 
 /** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
 interface Event {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { appendBatches } from "../../src/cli/files/append-batches.ts";
 import { Connection } from "../../src/client/connection.ts";
-import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
+import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
 import { FakeHost } from "../node/fake-host.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";

@@ -1,8 +1,8 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, test } from "vitest";
-import { slotOf } from "../../src/log/slot.ts";
-import { type Harness, problem } from "../api/harness.ts";
-import { from, plain, Streams } from "../streams/streams.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import { type Harness, problem } from "../worker/api/harness.ts";
+import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 

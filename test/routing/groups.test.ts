@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Env } from "../../src/http/env.ts";
-import { groupNameAt, SLOTS, slotOf } from "../../src/log/slot.ts";
-import { createCommand } from "../../src/log/state.ts";
+import { groupNameAt, SLOTS, slotOf } from "../../src/core/log/slot.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
 import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
-import { Harness, problem, type Vars } from "../api/harness.ts";
+import { Harness, problem, type Vars } from "../worker/api/harness.ts";
 
 const eight: Vars = { LOCAL: "on", GROUPS: "8" };
 

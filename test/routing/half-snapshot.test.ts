@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Compaction } from "../../src/node/chores/compaction.ts";
-import type { Harness } from "../api/harness.ts";
+import { Compaction } from "../../src/node/tasks/compaction.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
+import type { Harness } from "../worker/api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [log = ""] = namesIn(3);

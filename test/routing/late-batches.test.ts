@@ -1,13 +1,13 @@
 import { describe, expect, it, vi } from "vitest";
-import { PRODUCER_MEMORY_MS } from "../../src/log/limits.ts";
-import { createCommand } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { AppendQueue } from "../../src/sessions/appends.ts";
-import type { AskableNode } from "../../src/sessions/ask.ts";
-import { SqliteView } from "../../src/storage/sqlite-view.ts";
-import type { Answer, Request } from "../../src/transport/protocol.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { AppendQueue } from "../../src/node/sessions/appends.ts";
+import type { AskableNode } from "../../src/node/sessions/ask.ts";
+import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { Leader } from "../node/leader.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { appendTo } from "../node/storage/fixture.ts";
 
 const tuple = (seq: number) => ({ id: "p", epoch: 0, seq });
 const batch = (seq: number) => appendTo("a", { producer: tuple(seq) });

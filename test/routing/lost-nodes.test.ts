@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
-import type { Request } from "../../src/transport/protocol.ts";
-import { type Harness, problem } from "../api/harness.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "../node/fake-host.ts";
+import { type Harness, problem } from "../worker/api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [low = ""] = namesIn(0);

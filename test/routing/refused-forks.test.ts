@@ -1,13 +1,13 @@
 import { beforeEach, expect, test } from "vitest";
-import type { Env } from "../../src/http/env.ts";
-import { Problem } from "../../src/http/problem.ts";
-import { type Limits, noLimits } from "../../src/log/documents.ts";
-import { aliasOf } from "../../src/log/slot.ts";
-import { createCommand, plainSettings } from "../../src/log/state.ts";
-import type { CreateCommand } from "../../src/log/types.ts";
+import { type Limits, noLimits } from "../../src/core/log/documents.ts";
+import { aliasOf } from "../../src/core/log/slot.ts";
+import { createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { CreateCommand } from "../../src/core/log/types.ts";
+import { Problem } from "../../src/protocol/http/problem.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
 import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
-import { appendTo, everything } from "../storage/fixture.ts";
+import { appendTo, everything } from "../node/storage/fixture.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [name = ""] = namesIn(0);

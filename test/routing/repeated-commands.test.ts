@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { TransportError } from "../../src/transport/transport-error.ts";
-import { problem } from "../api/harness.ts";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
+import { problem } from "../worker/api/harness.ts";
 import { FleetNodes, isCommand } from "./fleet-nodes.ts";
 
 const path = "/v1/logs/a";

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Fault } from "../api/fake-nodes.ts";
-import { Harness, problem, withLog } from "../api/harness.ts";
+import type { Fault } from "../worker/api/fake-nodes.ts";
+import { Harness, problem, withLog } from "../worker/api/harness.ts";
 
 const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
 const body = '{"records":[{"data":"x"}]}';

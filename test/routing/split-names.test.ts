@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
-import { problem } from "../api/harness.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { problem } from "../worker/api/harness.ts";
 import { isCommand, isQuery } from "./fleet-nodes.ts";
 import {
   api,

@@ -1,5 +1,5 @@
 import { expect, vi } from "vitest";
-import type { Harness } from "../api/harness.ts";
+import type { Harness } from "../worker/api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 export const [low = "", otherLow = ""] = namesIn(0);

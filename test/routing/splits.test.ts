@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { TransportError } from "../../src/transport/transport-error.ts";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import { newNodes } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery } from "./fleet-nodes.ts";
 import { api, beginScene, body, dataOf, fork, high, low, nodes, otherLow, producer } from "./split-scene.ts";

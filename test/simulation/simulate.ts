@@ -1,6 +1,6 @@
-import { CodecError } from "../../src/log/packed.ts";
-import { bootstrapIdentity, type Identity } from "../../src/raft/configuration.ts";
-import { StorageError } from "../../src/storage/contract.ts";
+import { CodecError } from "../../src/core/log/packed.ts";
+import { bootstrapIdentity, type Identity } from "../../src/core/raft/configuration.ts";
+import { StorageError } from "../../src/node/storage/contract.ts";
 import "./fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
 import { Finale } from "./checks/finale.ts";

@@ -3,26 +3,27 @@ import { matchesGlob } from "node:path";
 /** What one runs after each change: the pure core, a short simulation, the objects in workerd, and whole clusters over HTTP. */
 const fast = [
   "test/{,suite/}*.test.ts",
-  "test/{api,backup,http,log,node,page,raft,routing,sessions,site}/**",
-  "test/{storage,streams,transcripts,transport,wording}/**",
+  "test/{core,protocol,routing,node,dispatcher,worker,dashboard}/**",
+  "test/{client/wording,site}/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/short.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",
   "test/client/{connection,log,producer,tail}.test.ts",
   "test/cluster/{cluster,native}.test.ts",
-  "test/local/{variables,worker-config}.test.ts",
+  "test/tools/local/{variables,worker-config}.test.ts",
   "test/docs/links.test.ts",
 ];
 
 /** Those of them that take more than about four seconds of processor time, and that a change seldom breaks alone. */
 const tooLong = [
-  "test/api/{costs,cross-origin,memory}.test.ts",
-  "test/api/*/{consume-model,restore-input}.test.ts",
-  "test/backup/{groups,round-trip,splits}.test.ts",
+  "test/worker/api/{costs,cross-origin,memory}.test.ts",
+  "test/worker/api/*/{consume-model,restore-input}.test.ts",
+  "test/core/backup/{groups,round-trip,splits}.test.ts",
   "test/node/{fan-out-lives,fan-out-model,recent-entries,split-faults,tenants}.test.ts",
-  "test/routing/{held-bytes,later-members,lost-nodes,page-cache,split-names}.test.ts",
-  "test/streams/verbatim-json.test.ts",
-  "test/streams/subscriptions/{control,crashes,routes}.test.ts",
+  "test/routing/{later-members,lost-nodes,split-names}.test.ts",
+  "test/worker/http/{cached-reader,held-bytes}.test.ts",
+  "test/worker/streams/verbatim-json.test.ts",
+  "test/dispatcher/{control,crashes,routes}.test.ts",
 ];
 
 /**

@@ -1,7 +1,7 @@
-import { everything } from "../../src/http/auth/auth.ts";
-import type { TailPosition } from "../../src/node/reading/replica.ts";
-import { encodeOpening, type SocketOpening } from "../../src/sessions/protocol.ts";
-import { openSocket } from "../../src/transport/calls.ts";
+import { everything } from "../../src/protocol/auth/grant.ts";
+import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import { encodeOpening, type SocketOpening } from "../../src/protocol/sessions/protocol.ts";
+import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
 import type { TestCluster } from "./cluster.ts";
 

@@ -1,16 +1,23 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, onTestFinished, vi } from "vitest";
-import type { Outcome } from "../../src/log/outcome.ts";
-import { encodeRecords } from "../../src/log/records.ts";
-import { appendCommand, createCommand } from "../../src/log/state.ts";
-import type { ProducerTuple } from "../../src/log/types.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { askNode, eraseNode, linkTo, nodeStatus, prepareNode, startNode } from "../../src/transport/calls.ts";
-import type { Answer, NodeAddress, Page, Request } from "../../src/transport/protocol.ts";
-import type { Status } from "../../src/transport/status.ts";
-import { TransportError } from "../../src/transport/transport-error.ts";
+import type { Outcome } from "../../src/core/log/outcome.ts";
+import { encodeRecords } from "../../src/core/log/records.ts";
+import { appendCommand, createCommand } from "../../src/core/log/state.ts";
+import type { ProducerTuple } from "../../src/core/log/types.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import {
+  askNode,
+  eraseNode,
+  linkTo,
+  nodeStatus,
+  prepareNode,
+  startNode,
+} from "../../src/protocol/transport/calls.ts";
+import type { Answer, NodeAddress, Page, Request } from "../../src/protocol/transport/requests.ts";
+import type { Status } from "../../src/protocol/transport/status.ts";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 
 const patience = { timeout: 50_000, interval: 20 };
 let made = 0;

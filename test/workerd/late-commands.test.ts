@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { encodeRecords } from "../../src/log/records.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
-import { askNode, linkTo, type NodeLink } from "../../src/transport/calls.ts";
-import type { Answer } from "../../src/transport/protocol.ts";
+import { encodeRecords } from "../../src/core/log/records.ts";
+import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { askNode, linkTo, type NodeLink } from "../../src/protocol/transport/calls.ts";
+import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { TestCluster } from "./cluster.ts";
 
 const asked = (command: Command) => ({ kind: "command", command }) as const;

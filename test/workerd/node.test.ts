@@ -1,10 +1,10 @@
 import { abortAllDurableObjects, evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { decodeRecords } from "../../src/log/records.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { abortNode, prepareNode } from "../../src/transport/calls.ts";
-import type { Page } from "../../src/transport/protocol.ts";
+import { decodeRecords } from "../../src/core/log/records.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { abortNode, prepareNode } from "../../src/protocol/transport/calls.ts";
+import type { Page } from "../../src/protocol/transport/requests.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
 

@@ -1,9 +1,9 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
-import type { Env } from "../../src/http/env.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { abortNode, askWitness, nodeStatus, paths, prepareNode } from "../../src/transport/calls.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
+import { abortNode, askWitness, nodeStatus, paths, prepareNode } from "../../src/protocol/transport/calls.ts";
 import worker from "../../src/worker.ts";
 import { TestCluster } from "./cluster.ts";
 

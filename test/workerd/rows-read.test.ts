@@ -1,16 +1,16 @@
 import { expect, it } from "vitest";
-import { CONSUMER_PREFIX, noLimits } from "../../src/log/documents.ts";
-import { createCommand, keepAll, plainSettings } from "../../src/log/state.ts";
-import type { Command } from "../../src/log/types.ts";
+import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/documents.ts";
+import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import type { Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
-import { type NodeOptions, optionsFrom } from "../../src/node/options.ts";
-import { bootstrapIdentity } from "../../src/raft/configuration.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { Ballast } from "../../src/storage/database.ts";
-import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import type { Answer, Query, Request } from "../../src/transport/protocol.ts";
-import { appendTo } from "../storage/fixture.ts";
+import { Ballast } from "../../src/node/storage/database.ts";
+import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
+import { appendTo } from "../node/storage/fixture.ts";
 import { inObject } from "./bare.ts";
 
 /** A cluster of one node with an archive, on storage that counts rows as they are billed. The test moves its clock. */

@@ -1,13 +1,13 @@
 import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
-import { contentsOf } from "../../src/backup/contents.ts";
-import { theEnd } from "../../src/backup/moment.ts";
-import { partsOf } from "../../src/backup/parts.ts";
-import type { Env } from "../../src/http/env.ts";
-import { slotOf } from "../../src/log/slot.ts";
-import { serveOwn } from "../../src/own-client.ts";
-import { keyOf } from "../../src/scheduled/backups.ts";
+import { contentsOf } from "../../src/core/backup/contents.ts";
+import { theEnd } from "../../src/core/backup/moment.ts";
+import { partsOf } from "../../src/core/backup/parts.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
+import { serveOwn } from "../../src/worker/own-client.ts";
+import { keyOf } from "../../src/worker/scheduled-backups.ts";
 import worker from "../../src/worker.ts";
 
 const night = Date.UTC(2099, 0, 1, 3);

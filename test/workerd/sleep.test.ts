@@ -1,8 +1,8 @@
 import { runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
-import { everything } from "../../src/http/auth/auth.ts";
-import { abortNode } from "../../src/transport/calls.ts";
+import { everything } from "../../src/protocol/auth/grant.ts";
+import { abortNode } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 

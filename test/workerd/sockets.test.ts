@@ -1,13 +1,13 @@
 import { evictDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { everything } from "../../src/http/auth/auth.ts";
-import { toSeq } from "../../src/log/types.ts";
+import { toSeq } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
-import type { TailPosition } from "../../src/node/reading/replica.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { encodeOpening } from "../../src/sessions/protocol.ts";
-import { abortNode, openSocket } from "../../src/transport/calls.ts";
+import { everything } from "../../src/protocol/auth/grant.ts";
+import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
+import { abortNode, openSocket } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../src/log/state.ts";
-import { toSeq } from "../../src/log/types.ts";
-import { toIndex } from "../../src/raft/types.ts";
-import { StorageError, type StorageFault } from "../../src/storage/contract.ts";
-import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import { account } from "../../src/strict/account.ts";
-import { type Access, strictStorage } from "../../src/strict/storage.ts";
-import { storageContract } from "../storage/contract.ts";
-import { appendTo, begun, everything, noop, persist, run } from "../storage/fixture.ts";
-import { dump } from "../storage/random.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import { toSeq } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import { StorageError, type StorageFault } from "../../src/node/storage/contract.ts";
+import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import { account } from "../../src/tools/strict/account.ts";
+import { type Access, strictStorage } from "../../src/tools/strict/storage.ts";
+import { storageContract } from "../node/storage/contract.ts";
+import { appendTo, begun, everything, noop, persist, run } from "../node/storage/fixture.ts";
+import { dump } from "../node/storage/random.ts";
 import { inObject } from "./bare.ts";
 
 storageContract("sqlite", (body) => inObject(({ storage }) => body(new SqliteStorage(storage))));

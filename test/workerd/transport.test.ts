@@ -1,7 +1,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { encodeRecords } from "../../src/log/records.ts";
+import { encodeRecords } from "../../src/core/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
 import { ObjectHost, type ObjectParts } from "../../src/node/object/object-host.ts";
 import {
@@ -11,10 +11,10 @@ import {
   type NodeLink,
   nodeStatus,
   sendMessages,
-} from "../../src/transport/calls.ts";
-import { encodeMessages } from "../../src/transport/message-codec.ts";
-import type { Request as NodeRequest } from "../../src/transport/protocol.ts";
-import { TransportError } from "../../src/transport/transport-error.ts";
+} from "../../src/protocol/transport/calls.ts";
+import { encodeMessages } from "../../src/protocol/transport/message-codec.ts";
+import type { Request as NodeRequest } from "../../src/protocol/transport/requests.ts";
+import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
 const options = { timeoutMs: 10_000, forwarded: false, knownIndex: null };

@@ -1,21 +1,21 @@
 import { DurableObject } from "cloudflare:workers";
+import type { Persist } from "../../src/core/raft/ready.ts";
 import type { NodeEnv } from "../../src/node/object/durable-object.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
-import type { Persist } from "../../src/raft/ready.ts";
-import { TimberlineNode as Node } from "../../src/sessions/timberline-node.ts";
-import type { Storage } from "../../src/storage/contract.ts";
-import { SqliteStorage } from "../../src/storage/sqlite.ts";
-import "../../src/streams/subscriptions/subscriptions.ts";
-import { TimberlineDeliverer as Deliverer } from "../../src/streams/subscriptions/deliverer.ts";
-import { strictCache, strictObject, strictWorker } from "../../src/strict/strict.ts";
+import type { Storage } from "../../src/node/storage/contract.ts";
+import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
+import "../../src/dispatcher/subscriptions.ts";
+import { TimberlineDeliverer as Deliverer } from "../../src/dispatcher/deliverer.ts";
+import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
 // They are loaded at their first use, but the test runner may need longer for that than a request waits.
-import "../../src/sessions/sockets.ts";
-import "../../src/streams/append-to-stream.ts";
-import "../../src/streams/create-stream.ts";
-import "../../src/streams/read-stream.ts";
-import "../../src/streams/subscriptions/subscription-routes.ts";
+import "../../src/node/sessions/sockets.ts";
+import "../../src/worker/streams/append-to-stream.ts";
+import "../../src/worker/streams/create-stream.ts";
+import "../../src/worker/streams/read-stream.ts";
+import "../../src/worker/subscriptions/routes.ts";
 
 /** An object with nothing but its storage. */
 export class BareObject extends DurableObject {}

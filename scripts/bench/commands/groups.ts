@@ -1,5 +1,5 @@
-import { untilServed } from "../../../src/local/requests.ts";
-import type { Runtime } from "../../../src/local/runtime.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
+import type { Runtime } from "../../../src/tools/local/runtime.ts";
 import { recordsPath, withTimberline } from "../cluster.ts";
 import { applyLoad } from "../load.ts";
 import { storageDirectory } from "../machine.ts";

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import getPort from "get-port";
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import type { Contender, Server } from "../contender.ts";
 import { RECORD, singleAppends } from "../works.ts";
 import { startProgram } from "./program.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import getPort from "get-port";
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";
 import { RECORD, singleAppends, singleReads } from "../works.ts";

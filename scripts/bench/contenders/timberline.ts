@@ -1,4 +1,4 @@
-import { crashLeader, untilServed } from "../../../src/local/requests.ts";
+import { crashLeader, untilServed } from "../../../src/tools/local/requests.ts";
 import { LOG, recordsPath, startTimberline } from "../cluster.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
-import { bundleWorker } from "../../../src/local/bundle.ts";
-import { compatibilityDate } from "../../../src/local/manifest.ts";
-import { type Runtime, startRuntime } from "../../../src/local/runtime.ts";
+import { bundleWorker } from "../../../src/tools/local/bundle.ts";
+import { compatibilityDate } from "../../../src/tools/local/manifest.ts";
+import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import type { Server } from "../contender.ts";
 
 /** Starts a Worker of `../worker/` with one class of objects. */

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { steadily } from "../../../src/cli/measure.ts";
+import { steadily } from "../../../src/tools/cli/measure.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster } from "./cluster.ts";
 import type { Row } from "./row.ts";

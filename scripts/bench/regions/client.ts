@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { pause } from "../../../src/client/pause.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { isolateHeader, regionHeader } from "../../../src/distance/protocol.ts";
+import { isolateHeader, regionHeader } from "../../../src/tools/distance/protocol.ts";
 import { recordsPath } from "../cluster.ts";
 import { RECORD } from "../works.ts";
 

@@ -1,9 +1,9 @@
 import type { GroupSummary } from "../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { roundTripMs } from "../../../src/distance/round-trips.ts";
-import { withCluster } from "../../../src/local/cluster.ts";
-import { Distance } from "../../../src/local/requests.ts";
-import { groupsIn } from "../../../src/wording/health.ts";
+import { groupsIn } from "../../../src/client/wording/health.ts";
+import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
+import { withCluster } from "../../../src/tools/local/cluster.ts";
+import { Distance } from "../../../src/tools/local/requests.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
 

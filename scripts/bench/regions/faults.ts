@@ -1,5 +1,5 @@
 import { pause } from "../../../src/client/pause.ts";
-import type { RegionFault } from "../../../src/distance/protocol.ts";
+import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { type DistantCluster, LEADER } from "./cluster.ts";
 
 export interface Fault {

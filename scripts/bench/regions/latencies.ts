@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { slowestOfBurst } from "../../../src/rehearsal/burst.ts";
-import { timed } from "../../../src/rehearsal/protocol.ts";
+import { slowestOfBurst } from "../../../src/tools/rehearsal/burst.ts";
+import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { LOG } from "../cluster.ts";
 import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster, LEADER, shortestMs } from "./cluster.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { makeProgram } from "../../../src/cli/program.ts";
+import { makeProgram } from "../../../src/tools/cli/program.ts";
 import { table } from "../table.ts";
 
 /**

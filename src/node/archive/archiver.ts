@@ -1,41 +1,19 @@
-import { archival, nameOf, nextVolume } from "../../log/archive.ts";
-import { concat } from "../../log/bytes.ts";
-import { encodePart, isIntactPart } from "../../log/entry-codec.ts";
-import { holds, slotOfLife } from "../../log/slot.ts";
-import type { Span } from "../../log/sweep.ts";
-import {
-  type ArchiveRule,
-  type LogEntry,
-  type LogId,
-  toSeq,
-  type Volume,
-  type VolumePart,
-} from "../../log/types.ts";
-import type { LogView } from "../../log/view.ts";
-import { crc32c } from "../../raft/crc32c.ts";
-import { type Index, type Term, toIndex } from "../../raft/types.ts";
-import { toStoredBatch } from "../../storage/row.ts";
-import { Looks, type Notes } from "../chores/notes.ts";
+import { archival, nameOf, nextVolume } from "../../core/log/archive.ts";
+import { concat } from "../../core/log/bytes.ts";
+import { encodePart, isIntactPart } from "../../core/log/entry-codec.ts";
+import { holds, slotOfLife } from "../../core/log/slot.ts";
+import type { Span } from "../../core/log/sweep.ts";
+import { type LogEntry, type LogId, toSeq, type Volume, type VolumePart } from "../../core/log/types.ts";
+import type { LogView } from "../../core/log/view.ts";
+import { crc32c } from "../../core/raft/crc32c.ts";
+import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
 import type { NodeParts, ObjectStore } from "../host.ts";
+import { toStoredBatch } from "../storage/row.ts";
+import { Looks, type Notes } from "../tasks/notes.ts";
 
 /** By how many parts a volume may exceed `volumeBytes`. Entries are larger than their records. */
 const sparePartsMax = 8;
-
-/** When records are archived, and in which sizes. */
-export interface ArchiveOptions {
-  /** The rule for logs that have none of their own. */
-  readonly rule: ArchiveRule;
-  /** The approximate size of the records in one volume, bytes. */
-  readonly volumeBytes: number;
-  /** The approximate size of the records in one part, bytes. */
-  readonly partBytes: number;
-  /** How often a leader checks some logs for old records, ms. */
-  readonly lookMs: number;
-  /** How long to wait after the archive has failed, ms. */
-  readonly retryMs: number;
-  /** How often a page of object names is scanned for orphans, ms. */
-  readonly patrolMs: number;
-}
 
 /** What the archiver and the reclaimer need from their node. */
 export interface ArchiveParts extends NodeParts {

@@ -1,8 +1,8 @@
-import { decodePart, isIntactPart } from "../../log/entry-codec.ts";
-import type { VolumePart } from "../../log/types.ts";
-import type { Entry } from "../../raft/types.ts";
-import { lowered } from "../../soft-invariant.ts";
-import { costMs, type Pace } from "../../transport/pace.ts";
+import { decodePart, isIntactPart } from "../../core/log/entry-codec.ts";
+import type { VolumePart } from "../../core/log/types.ts";
+import type { Entry } from "../../core/raft/types.ts";
+import { lowered } from "../../core/soft-invariant.ts";
+import { costMs, type Pace } from "../../protocol/transport/pace.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** A part of a volume, and where it is. */

@@ -1,16 +1,10 @@
-import { nameOf } from "../../log/archive.ts";
-import { type Span, seek } from "../../log/sweep.ts";
-import { type LogId, type Seq, type StoredBatch, toSeq, type Volume } from "../../log/types.ts";
-import type { LogView } from "../../log/view.ts";
-import type { Entry, Index } from "../../raft/types.ts";
-import {
-  type BatchRange,
-  recordsFrom,
-  type Storage,
-  StorageError,
-  takeWithin,
-} from "../../storage/contract.ts";
-import { toStoredBatch } from "../../storage/row.ts";
+import { nameOf } from "../../core/log/archive.ts";
+import { type Span, seek } from "../../core/log/sweep.ts";
+import { type LogId, type Seq, type StoredBatch, toSeq, type Volume } from "../../core/log/types.ts";
+import type { LogView } from "../../core/log/view.ts";
+import type { Entry, Index } from "../../core/raft/types.ts";
+import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } from "../storage/contract.ts";
+import { toStoredBatch } from "../storage/row.ts";
 import type { PartCache, PlacedPart } from "./part-cache.ts";
 
 /** A read needs these parts of volumes, which must be fetched first. */

@@ -1,10 +1,11 @@
-import { folderOf, folderOfSlot, isObsolete, parseName } from "../../log/archive.ts";
-import { holds, type Slots, slotOfLife } from "../../log/slot.ts";
-import type { LogId } from "../../log/types.ts";
-import type { LogView } from "../../log/view.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
-import type { Notes } from "../chores/notes.ts";
-import type { ArchiveOptions, ArchiveParts } from "./archiver.ts";
+import { folderOf, folderOfSlot, isObsolete, parseName } from "../../core/log/archive.ts";
+import { holds, type Slots, slotOfLife } from "../../core/log/slot.ts";
+import type { LogId } from "../../core/log/types.ts";
+import type { LogView } from "../../core/log/view.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
+import type { Notes } from "../tasks/notes.ts";
+import type { ArchiveParts } from "./archiver.ts";
 
 /**
  * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol also

@@ -1,9 +1,8 @@
-import { clusterNameOf } from "../../log/slot.ts";
-import type { Message } from "../../raft/messages.ts";
-import type { RaftTrace } from "../../raft/trace.ts";
-import type { NodeId } from "../../raft/types.ts";
-import type { Storage } from "../../storage/contract.ts";
-import type { Ballast } from "../../storage/database.ts";
+import { clusterNameOf } from "../../core/log/slot.ts";
+import type { Message } from "../../core/raft/messages.ts";
+import type { RaftTrace } from "../../core/raft/trace.ts";
+import type { NodeId } from "../../core/raft/types.ts";
+import type { Alarm } from "../../protocol/platform/alarm.ts";
 import {
   archivePrefix,
   askNode,
@@ -11,17 +10,18 @@ import {
   linkTo,
   type NodeLink,
   sendMessages,
-} from "../../transport/calls.ts";
-import { NewsLink } from "../../transport/deliverer.ts";
-import type { Answer, NodeAddress, Request } from "../../transport/protocol.ts";
-import type { NodeCall } from "../../transport/request-codec.ts";
-import { Clock, Deadlines } from "../../transport/time.ts";
-import { TransportError } from "../../transport/transport-error.ts";
+} from "../../protocol/transport/calls.ts";
+import { NewsLink } from "../../protocol/transport/deliverer.ts";
+import type { NodeCall } from "../../protocol/transport/request-codec.ts";
+import type { Answer, NodeAddress, Request } from "../../protocol/transport/requests.ts";
+import { Clock, Deadlines } from "../../protocol/transport/time.ts";
+import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { Bucket } from "../archive/bucket.ts";
 import type { Host } from "../host.ts";
 import type { ObjectCounters } from "../measures.ts";
 import type { Node } from "../node.ts";
-import type { Alarm } from "./alarm.ts";
+import type { Storage } from "../storage/contract.ts";
+import type { Ballast } from "../storage/database.ts";
 
 /** What the host needs from its object. */
 export interface ObjectParts {

@@ -1,12 +1,13 @@
-import { type LogId, toSeq } from "../../log/types.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
-import { advanced } from "../../soft-invariant.ts";
-import { isEnd } from "../../transport/answers.ts";
-import { costMs, type Pace, resultCostMs } from "../../transport/pace.ts";
-import type { Page, PageStart, QueryResult } from "../../transport/protocol.ts";
+import { type LogId, toSeq } from "../../core/log/types.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import { advanced } from "../../core/soft-invariant.ts";
+import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
+import { isEnd } from "../../protocol/transport/answers.ts";
+import { costMs, type Pace, resultCostMs } from "../../protocol/transport/pace.ts";
+import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { PartsMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
-import type { Replica, Subscriber, TailEnd, TailPosition } from "./replica.ts";
+import type { Replica, Subscriber } from "./replica.ts";
 
 /** How subscribers are served. */
 export interface FanOutOptions {

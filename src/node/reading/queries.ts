@@ -1,13 +1,11 @@
-import { appSnapshotOf, storedQuotas } from "../../log/documents.ts";
-import { decodeLogEntry } from "../../log/entry-codec.ts";
-import { allSlots, holds, isWhole, movedTo, type Slots } from "../../log/slot.ts";
-import { isIncomplete } from "../../log/state.ts";
-import type { Span } from "../../log/sweep.ts";
-import { type LogId, type Seq, type StoredBatch, toSeq } from "../../log/types.ts";
-import { firstNeeded, firstReadable, isHeld, type Life, type LogView } from "../../log/view.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
-import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../../storage/contract.ts";
-import { toStoredBatch } from "../../storage/row.ts";
+import { appSnapshotOf, storedQuotas } from "../../core/log/documents.ts";
+import { decodeLogEntry } from "../../core/log/entry-codec.ts";
+import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
+import { isIncomplete } from "../../core/log/state.ts";
+import type { Span } from "../../core/log/sweep.ts";
+import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
+import { firstNeeded, firstReadable, isHeld, type Life, type LogView } from "../../core/log/view.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
 import type {
   Archived,
   ArchivedQuery,
@@ -27,10 +25,12 @@ import type {
   QueryResult,
   Rows,
   RowsQuery,
-} from "../../transport/protocol.ts";
+} from "../../protocol/transport/requests.ts";
 import { PartCache } from "../archive/part-cache.ts";
 import { endOf, lost, PartsMissing, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
+import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../storage/contract.ts";
+import { toStoredBatch } from "../storage/row.ts";
 
 /** The most names that one answer scans. Meanwhile the node does nothing else. */
 const SCANNED_MAX = 2_000;

@@ -1,8 +1,8 @@
-import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
-import type { Life, LogView, ProducerBatch, Tail } from "../../log/view.ts";
-import type { Persist } from "../../raft/ready.ts";
-import type { Entry, Index, LogReader, Term } from "../../raft/types.ts";
-import { type Storage, takeWithin } from "../../storage/contract.ts";
+import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
+import type { Life, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
+import type { Persist } from "../../core/raft/ready.ts";
+import type { Entry, Index, LogReader, Term } from "../../core/raft/types.ts";
+import { type Storage, takeWithin } from "../storage/contract.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const bytesMax = 1_048_576;

@@ -1,15 +1,16 @@
-import { holds, type Slots } from "../../log/slot.ts";
-import type { LogId, Seq } from "../../log/types.ts";
-import { isMember } from "../../raft/configuration.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { Index } from "../../raft/types.ts";
-import { isFault, type Storage } from "../../storage/contract.ts";
-import type { Pace } from "../../transport/pace.ts";
-import type { Page, PageQuery, Query, QueryResult } from "../../transport/protocol.ts";
+import { holds, type Slots } from "../../core/log/slot.ts";
+import type { LogId } from "../../core/log/types.ts";
+import { isMember } from "../../core/raft/configuration.ts";
+import type { Raft } from "../../core/raft/raft.ts";
+import type { Index } from "../../core/raft/types.ts";
+import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
+import type { Pace } from "../../protocol/transport/pace.ts";
+import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import { type PartsMissing, Reading } from "../archive/reading.ts";
-import type { Splits } from "../groups/splits.ts";
 import type { NodeParts } from "../host.ts";
+import type { Splits } from "../splits/splits.ts";
+import { isFault, type Storage } from "../storage/contract.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
@@ -106,39 +107,6 @@ export class Replica {
     this.#cache.fetch(places, reader);
   }
 }
-
-/** How far a subscriber of a log has come. Plain data, because it outlives the object's memory. */
-export interface TailPosition {
-  readonly name: string;
-  /** The life of the log that is followed. */
-  readonly log: LogId;
-  /** The next record that is wanted. */
-  readonly next: Seq;
-  /** Bytes that may still be sent, as `Subscriber.send` counts them; below 0 if the last page exceeded the credit. */
-  readonly credit: number;
-  /** A node can serve the subscriber only once it knows that this index is committed. */
-  readonly minIndex: Index;
-  /** The next page begins with the log's snapshot, as it is then. */
-  readonly awaitsSnapshot?: true;
-  /** The log's tail when the subscriber began. Absent once everything before it was sent: the subscriber has caught up. */
-  readonly catchUpTo?: Seq;
-  /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
-  readonly stalledAt: number | null;
-}
-
-/** Why a tail ends. */
-export type TailEnd =
-  /** All records of a closed log were sent. */
-  | { readonly kind: "closed" }
-  | { readonly kind: "deleted" }
-  /** A split has moved the log to another group. */
-  | { readonly kind: "moved" }
-  /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
-  | { readonly kind: "trimmed"; readonly earliest: Seq }
-  /** The tail had no credit for too long. */
-  | { readonly kind: "dropped" }
-  /** This node can't read the next records. Another node may. */
-  | { readonly kind: "unreadable" };
 
 /** A reader that follows a log. */
 export interface Subscriber {

@@ -1,8 +1,8 @@
-import type { Quota } from "../../log/documents.ts";
-import type { AppendCommand } from "../../log/types.ts";
-import type { Asker } from "../../raft/state.ts";
-import type { Index, NodeId, Term } from "../../raft/types.ts";
-import type { Pace } from "../../transport/pace.ts";
+import type { Quota } from "../../core/log/documents.ts";
+import type { AppendCommand } from "../../core/log/types.ts";
+import type { Asker } from "../../core/raft/state.ts";
+import type { Index, NodeId, Term } from "../../core/raft/types.ts";
+import type { Pace } from "../../protocol/transport/pace.ts";
 import type {
   Answer,
   Failure,
@@ -11,18 +11,18 @@ import type {
   JoinRequest,
   QueryRequest,
   Request,
-} from "../../transport/protocol.ts";
-import type { SalvagePartRequest, SalvageRequest } from "../../transport/salvage.ts";
-import type { Notifier } from "../chores/notifier.ts";
-import type { Placement } from "../chores/placement.ts";
-import type { StorageLimit } from "../chores/storage-limit.ts";
+} from "../../protocol/transport/requests.ts";
+import type { SalvagePartRequest, SalvageRequest } from "../../protocol/transport/salvage.ts";
 import type { FailureDetector } from "../failure-detector.ts";
-import type { Growth } from "../groups/growth.ts";
-import type { Splitter } from "../groups/splitter.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
 import type { RecentLogs } from "../reading/recent.ts";
 import type { Replica } from "../reading/replica.ts";
+import type { Growth } from "../splits/growth.ts";
+import type { Splitter } from "../splits/splitter.ts";
+import type { Notifier } from "../tasks/notifier.ts";
+import type { Placement } from "../tasks/placement.ts";
+import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { Quotas } from "./quotas.ts";
 import type { RecentRequests } from "./recent-requests.ts";
 import type { Expected, Ticket, Waiting } from "./waiting.ts";

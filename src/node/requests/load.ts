@@ -1,8 +1,8 @@
-import { APP_SNAPSHOT_BYTES_MAX } from "../../log/limits.ts";
-import type { Command } from "../../log/types.ts";
-import { costMs, Shares } from "../../transport/pace.ts";
-import type { FailureReason, Request } from "../../transport/protocol.ts";
-import type { NodeOptions } from "../options.ts";
+import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
+import type { Command } from "../../core/log/types.ts";
+import type { NodeOptions } from "../../protocol/platform/node-options.ts";
+import { costMs, Shares } from "../../protocol/transport/pace.ts";
+import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
 /** The size of a waiting command without its records, bytes. */
 const overheadBytes = 256;

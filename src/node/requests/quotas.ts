@@ -1,4 +1,4 @@
-import { compareUtf8 } from "../../log/bytes.ts";
+import { compareUtf8 } from "../../core/log/bytes.ts";
 import {
   documentGrowth,
   ITEM_BYTES,
@@ -6,8 +6,8 @@ import {
   type Quota,
   storedQuotas,
   type Usage,
-} from "../../log/documents.ts";
-import { batchOf } from "../../log/entry-codec.ts";
+} from "../../core/log/documents.ts";
+import { batchOf } from "../../core/log/entry-codec.ts";
 import {
   ALIASES_LOG,
   GROUPS_LOG,
@@ -15,20 +15,20 @@ import {
   SUBSCRIPTIONS_LOG,
   systemLogs,
   TENANTS_LOG,
-} from "../../log/limits.ts";
-import { allSlots, hasSlot, holds, slotOf } from "../../log/slot.ts";
-import { autoCreates } from "../../log/state.ts";
-import { type Command, type LogEntry, type LogId, toSeq } from "../../log/types.ts";
-import { firstNeeded, type LogView } from "../../log/view.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { Index, Term } from "../../raft/types.ts";
-import type { LogHead, NameRange, Storage } from "../../storage/contract.ts";
-import { toStoredBatch } from "../../storage/row.ts";
-import { type Pace, resultCostMs } from "../../transport/pace.ts";
-import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../transport/protocol.ts";
-import type { Count, Notes } from "../chores/notes.ts";
-import type { Splits } from "../groups/splits.ts";
+} from "../../core/log/limits.ts";
+import { allSlots, hasSlot, holds, slotOf } from "../../core/log/slot.ts";
+import { autoCreates } from "../../core/log/state.ts";
+import { type Command, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
+import { firstNeeded, type LogView } from "../../core/log/view.ts";
+import type { Raft } from "../../core/raft/raft.ts";
+import type { Index, Term } from "../../core/raft/types.ts";
+import { type Pace, resultCostMs } from "../../protocol/transport/pace.ts";
+import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../protocol/transport/requests.ts";
 import type { NodeParts } from "../host.ts";
+import type { Splits } from "../splits/splits.ts";
+import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
+import { toStoredBatch } from "../storage/row.ts";
+import type { Count, Notes } from "../tasks/notes.ts";
 import { payloadBytes } from "./load.ts";
 
 /** The most names that one step counts. Meanwhile the node does nothing else. */

@@ -1,5 +1,5 @@
-import type { Term } from "../../raft/types.ts";
-import type { Answer } from "../../transport/protocol.ts";
+import type { Term } from "../../core/raft/types.ts";
+import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Expected, Ticket } from "./waiting.ts";
 
 /** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */

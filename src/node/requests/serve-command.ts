@@ -1,15 +1,15 @@
-import { decide, isOvertaken } from "../../log/decide.ts";
-import { canJoin, joined, jointsOf, partOf } from "../../log/decide-append.ts";
-import type { Proposal } from "../../log/decision.ts";
-import type { Quota } from "../../log/documents.ts";
-import { batchOf, encodeLogEntry } from "../../log/entry-codec.ts";
-import { formatOf } from "../../log/format-of.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../log/limits.ts";
-import { isRefused, type Outcome } from "../../log/outcome.ts";
-import { autoCreates } from "../../log/state.ts";
-import type { Command, LogEntry } from "../../log/types.ts";
-import { lowered } from "../../soft-invariant.ts";
-import { answerTo } from "../../transport/answers.ts";
+import { decide, isOvertaken } from "../../core/log/decide.ts";
+import { canJoin, joined, jointsOf, partOf } from "../../core/log/decide-append.ts";
+import type { Proposal } from "../../core/log/decision.ts";
+import type { Quota } from "../../core/log/documents.ts";
+import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
+import { formatOf } from "../../core/log/format-of.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts";
+import { isRefused, type Outcome } from "../../core/log/outcome.ts";
+import { autoCreates } from "../../core/log/state.ts";
+import type { Command, LogEntry } from "../../core/log/types.ts";
+import { lowered } from "../../core/soft-invariant.ts";
+import { answerTo } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
   Carried,
@@ -18,7 +18,7 @@ import type {
   Failure,
   FailureReason,
   OutcomeAnswer,
-} from "../../transport/protocol.ts";
+} from "../../protocol/transport/requests.ts";
 import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
 import { type Expected, Ticket } from "./waiting.ts";
 

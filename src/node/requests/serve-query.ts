@@ -1,8 +1,8 @@
-import type { Raft } from "../../raft/raft.ts";
-import { type Index, toIndex } from "../../raft/types.ts";
-import { isEnd } from "../../transport/answers.ts";
-import { costMs, resultCostMs } from "../../transport/pace.ts";
-import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../transport/protocol.ts";
+import type { Raft } from "../../core/raft/raft.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import { isEnd } from "../../protocol/transport/answers.ts";
+import { costMs, resultCostMs } from "../../protocol/transport/pace.ts";
+import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../protocol/transport/requests.ts";
 import { PartsMissing } from "../archive/reading.ts";
 import {
   awaitTurn,

@@ -1,7 +1,7 @@
-import { isOvertaken } from "../../log/decide.ts";
-import type { Command } from "../../log/types.ts";
-import type { MembersChange } from "../../raft/membership.ts";
-import { type NodeId, toIndex } from "../../raft/types.ts";
+import { isOvertaken } from "../../core/log/decide.ts";
+import type { Command } from "../../core/log/types.ts";
+import type { MembersChange } from "../../core/raft/membership.ts";
+import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import type {
   Answer,
   Carried,
@@ -9,7 +9,7 @@ import type {
   CommandsRequest,
   Request,
   SplitRequest,
-} from "../../transport/protocol.ts";
+} from "../../protocol/transport/requests.ts";
 import {
   awaitEntry,
   awaitTurn,

@@ -1,9 +1,9 @@
-import type { LogId } from "../../log/types.ts";
-import type { Message } from "../../raft/messages.ts";
-import type { ConfirmedRead } from "../../raft/ready.ts";
-import { type Index, type NodeId, type Term, toIndex } from "../../raft/types.ts";
-import { advanced } from "../../soft-invariant.ts";
-import type { Answer } from "../../transport/protocol.ts";
+import type { LogId } from "../../core/log/types.ts";
+import type { Message } from "../../core/raft/messages.ts";
+import type { ConfirmedRead } from "../../core/raft/ready.ts";
+import { type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
+import { advanced } from "../../core/soft-invariant.ts";
+import type { Answer } from "../../protocol/transport/requests.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
 import type { Load } from "./load.ts";

@@ -3,14 +3,15 @@ import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
-import type { Env } from "../../../src/http/env.ts";
-import { SMALL_BYTES } from "../../../src/http/payer.ts";
-import { answerWish } from "../../../src/routing/page-cache.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/visit.ts";
-import { StandInCache } from "../../../src/strict/cache.ts";
-import { createWholeApp } from "../../../src/timberline.ts";
-import { FakeNodes } from "../../api/fake-nodes.ts";
-import { unreachable } from "../../api/harness.ts";
+import { StandInCache } from "../../../src/tools/strict/cache.ts";
+import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
+import { SMALL_BYTES } from "../../../src/worker/http/payer.ts";
+import { answerWish } from "../../../src/worker/reading/page-cache.ts";
+import { createWholeApp } from "../../../src/worker/timberline.ts";
+import { FakeNodes } from "../../worker/api/fake-nodes.ts";
+import { unreachable } from "../../worker/api/harness.ts";
 import {
   anonymous,
   makeFullLog,
@@ -69,7 +70,7 @@ const send: Send = async ({ path, body, ...init }) => {
 
 function uncounted(): number {
   const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
-  return heap + buffers - api.held.total;
+  return heap + buffers - heldBytesOf(api).total;
 }
 
 /** The memory without any request, when it was last measured. */
@@ -88,7 +89,7 @@ async function mostUncounted(probe: Probe): Promise<number> {
     most = Math.max(most, uncounted());
   };
   await inFlight(probe, look);
-  expect(api.held.total, `${titleOf(probe)} gives its room back`).toBe(0);
+  expect(heldBytesOf(api).total, `${titleOf(probe)} gives its room back`).toBe(0);
   if (most === 0) return 0;
   // Loaded code and cached pages stay.
   await setImmediate();
@@ -114,7 +115,7 @@ async function inFlight(probe: Probe, look: () => void): Promise<void> {
   if (nodes.sockets.splice(0).length === 0) {
     for (const reader of readers) await skip(reader, 1.5 * text.length);
     await setImmediate();
-    if (api.held.total > 0) look();
+    if (heldBytesOf(api).total > 0) look();
   }
   for (const reader of readers) await reader.cancel();
 }

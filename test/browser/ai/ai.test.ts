@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import getPort from "get-port";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { Run } from "../../cli/program.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
+import { Run } from "../../tools/cli/program.ts";
 import { useChromium } from "../chromium.ts";
 import { buildGuides } from "./guides.ts";
 

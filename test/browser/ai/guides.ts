@@ -20,7 +20,7 @@ export async function buildGuides(directory: string, clusterUrl: string): Promis
       ...{ stdin: { contents, resolveDir: directory }, outfile: join(directory, name) },
       ...{ bundle: true, format: "esm", jsx: "automatic", logLevel: "error", ...options },
       alias: {
-        "timberline/ai": `${root}/src/ai/index.ts`,
+        "timberline/ai": `${root}/src/client/ai/index.ts`,
         "timberline/client": `${root}/src/client/index.ts`,
       },
       nodePaths: [join(root, "node_modules")],

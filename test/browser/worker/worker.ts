@@ -1,5 +1,5 @@
-import type { Env } from "../../../src/http/env.ts";
 import worker, { TimberlineNode as Node } from "../../../src/index.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
 
 export { TimberlineDeliverer, TimberlineService } from "../../../src/index.ts";
 

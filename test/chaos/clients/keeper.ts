@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { offsetOf } from "../../faces/requests.ts";
+import { offsetOf } from "../../apis/requests.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import type { Scene } from "../world/scene.ts";
 import { type Answer, untilAnswered } from "./until-answered.ts";

@@ -4,7 +4,7 @@ import type { Mutant } from "../../simulation/mutants/mutant.ts";
 export const mutants: readonly Mutant[] = [
   {
     name: "an event has the id of its record",
-    file: "src/sessions/messages.ts",
+    file: "src/protocol/sessions/messages.ts",
     original: "seq + 1}",
     fault: "seq}",
   },
@@ -23,19 +23,19 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a producer's retry is stored again",
-    file: "src/log/decide-append.ts",
+    file: "src/core/log/decide-append.ts",
     original: "return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };",
     fault: "return null;",
   },
   {
     name: "the scrubber checks no row",
-    file: "src/node/chores/scrubber.ts",
+    file: "src/node/tasks/scrubber.ts",
     original: "if (sleepMark !== null || commitIndex === 0) return;",
     fault: "return;",
   },
   {
     name: "done also acknowledges what came meanwhile",
-    file: "src/streams/subscriptions/worker-transitions.ts",
+    file: "src/protocol/subscriptions/worker-transitions.ts",
     original: "const before = isAll ? allAcked(subscription.links) : subscription.links;",
     fault: "const before = isAll ? allAcked(told(subscription.links, look.ends)) : subscription.links;",
   },

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import type { Scene } from "../world/scene.ts";
 import type { StreamInfo, Subscription } from "./subscription.ts";
 import type { Worker } from "./worker.ts";

@@ -1,4 +1,4 @@
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import type { SubscriptionPlan } from "../world/plan.ts";
 import type { Scene } from "../world/scene.ts";
 import { announcements, pullWakes } from "./puller.ts";

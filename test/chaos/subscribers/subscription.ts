@@ -1,4 +1,4 @@
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import { seqOf } from "../followers/offsets.ts";
 import type { Offsets, SubscriptionHistory, ToldStream } from "../history.ts";
 import { patternOf } from "../world/draw-plan.ts";

@@ -1,5 +1,5 @@
+import { done, type Notification, type Reaction, Receiver } from "../../dispatcher/receiver.ts";
 import type { Random } from "../../simulation/world/random.ts";
-import { done, type Notification, type Reaction, Receiver } from "../../streams/subscriptions/receiver.ts";
 import type { ToldStream } from "../history.ts";
 import type { Scene } from "../world/scene.ts";
 import type { StreamInfo, Subscription } from "./subscription.ts";

@@ -1,5 +1,5 @@
-import { firstSlotOf, groupNameAt } from "../../../src/log/slot.ts";
-import { pathOf, paths } from "../../../src/transport/calls.ts";
+import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
+import { pathOf, paths } from "../../../src/protocol/transport/calls.ts";
 import { type Network, OTHER_GROUPS, type Troubles } from "./network.ts";
 
 /** One end of a call. The group of a Worker is null. */

@@ -1,9 +1,9 @@
-import type { Env } from "../../../src/http/env.ts";
-import { firstSlotOf, groupNameAt } from "../../../src/log/slot.ts";
+import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
+import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/cluster.ts";
 import { places, type Region } from "../../../src/routing/regions.ts";
-import { paths } from "../../../src/transport/calls.ts";
 import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
 import { ringByThisClock, setClock } from "./clock.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";

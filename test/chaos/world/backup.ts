@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { Program } from "../../cli/program.ts";
+import { Program } from "../../tools/cli/program.ts";
 import type { Append } from "../history.ts";
 import { ChaosCluster } from "./chaos-cluster.ts";
 import { readLog } from "./logs.ts";

@@ -1,7 +1,7 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import type { Identity } from "../../../src/raft/configuration.ts";
+import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { groupName } from "./groups.ts";
 
 /** How long to wait for a database that a starting node has locked, ms. */

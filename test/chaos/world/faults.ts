@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
-import type { RegionFault } from "../../../src/distance/protocol.ts";
-import { currentLeader } from "../../../src/local/requests.ts";
-import type { Conditions } from "../../../src/strict/rules.ts";
+import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
+import { currentLeader } from "../../../src/tools/local/requests.ts";
+import type { Conditions } from "../../../src/tools/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { bothWays, type Network, OTHER_GROUPS, type Troubles, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";

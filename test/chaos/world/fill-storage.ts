@@ -1,4 +1,4 @@
-import { slotOf } from "../../../src/log/slot.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
 import { untilAnswered } from "../clients/until-answered.ts";
 import { groupWith } from "./groups.ts";
 import type { Scene } from "./scene.ts";

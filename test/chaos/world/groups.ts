@@ -6,7 +6,7 @@ import {
   SLOTS,
   type Slots,
   slotOf,
-} from "../../../src/log/slot.ts";
+} from "../../../src/core/log/slot.ts";
 import { statusOf } from "../../cluster/requests.ts";
 
 /** A group of `main`, with its present slots. */

@@ -1,4 +1,4 @@
-import { currentLeader, untilServed } from "../../../src/local/requests.ts";
+import { currentLeader, untilServed } from "../../../src/tools/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { ask } from "./ask.ts";
 import { groupQuery } from "./groups.ts";

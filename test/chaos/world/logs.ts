@@ -1,4 +1,4 @@
-import { untilServed } from "../../../src/local/requests.ts";
+import { untilServed } from "../../../src/tools/local/requests.ts";
 import { recordOf } from "../clients/record-of.ts";
 import { type NativeRecord, seenOf } from "../followers/native-queries.ts";
 import type { FinalLogs } from "../history.ts";

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { refusalNotice } from "../../../src/strict/rules.ts";
+import { refusalNotice } from "../../../src/tools/strict/rules.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { Marks, Trace } from "../../simulation/world/trace.ts";
 import {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll } from "vitest";
-import { bundleWorker } from "../../../src/local/bundle.ts";
+import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import type { Setting } from "../scenarios/scenario.ts";
 

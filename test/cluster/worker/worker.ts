@@ -1,9 +1,9 @@
 /** A Worker whose objects say where they start, and whose variable `JURISDICTION` a request can replace. */
 
-import type { Env } from "../../../src/http/env.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createApi } from "../../../src/routing/visit.ts";
-import { createWholeApp } from "../../../src/timberline.ts";
+import { createWholeApp } from "../../../src/worker/timberline.ts";
 import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
 
 function report(kind: string, { id }: DurableObjectState): void {

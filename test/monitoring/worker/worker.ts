@@ -1,10 +1,10 @@
-import type { Env } from "../../../src/http/env.ts";
-import { TimberlineNode } from "../../../src/sessions/timberline-node.ts";
-import { paths } from "../../../src/transport/calls.ts";
+import { TimberlineNode } from "../../../src/node/timberline-node.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
+import { paths } from "../../../src/protocol/transport/calls.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 
-export { TimberlineDeliverer } from "../../../src/streams/subscriptions/deliverer.ts";
+export { TimberlineDeliverer } from "../../../src/dispatcher/deliverer.ts";
 
 /** By node, such as `main/2`. All objects of a local cluster share their memory. */
 const faults = new Map<string, Fault>();

@@ -1,4 +1,4 @@
-import { toIndex } from "../../../src/raft/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
 import type { Oracle } from "./oracle.ts";

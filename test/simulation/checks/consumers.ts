@@ -1,5 +1,5 @@
-import { consumerKey, decodeConsumer } from "../../../src/log/documents.ts";
-import type { Consumer, Lease } from "../../../src/log/outcome.ts";
+import { consumerKey, decodeConsumer } from "../../../src/core/log/documents.ts";
+import type { Consumer, Lease } from "../../../src/core/log/outcome.ts";
 import { require } from "./finding.ts";
 import type { ReplayedLife } from "./replayed-life.ts";
 

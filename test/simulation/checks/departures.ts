@@ -1,5 +1,5 @@
-import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/raft/messages.ts";
-import type { NodeId, Options, Term } from "../../../src/raft/types.ts";
+import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/core/raft/messages.ts";
+import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
 import type { Marks } from "../world/trace.ts";
 import { type Chain, chainOf } from "./chain.ts";
 import type { CommitRegister } from "./commits.ts";

@@ -1,5 +1,5 @@
-import { batchOf, decodeLogEntry } from "../../../src/log/entry-codec.ts";
-import { type Entry, toIndex } from "../../../src/raft/types.ts";
+import { batchOf, decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
+import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import type { Histories } from "../clients/history.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";

@@ -1,8 +1,8 @@
-import { type Configuration, isJoint } from "../../../src/raft/configuration.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { PlacedConfiguration } from "../../../src/raft/state.ts";
-import type { NodeId, Options } from "../../../src/raft/types.ts";
-import type { Status } from "../../../src/transport/status.ts";
+import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
+import type { Message } from "../../../src/core/raft/messages.ts";
+import type { PlacedConfiguration } from "../../../src/core/raft/state.ts";
+import type { NodeId, Options } from "../../../src/core/raft/types.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { configurationsIn, type Disk, type DiskObserver, type Image, type Written } from "../world/disk.ts";
 import type { Marks } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";

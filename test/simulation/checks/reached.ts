@@ -1,4 +1,4 @@
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/documents.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/documents.ts";
 import { isDeletable } from "../clients/log-names.ts";
 import type { Marks } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";

@@ -1,5 +1,5 @@
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/log/documents.ts";
-import { decodeLogEntry } from "../../../src/log/entry-codec.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/documents.ts";
+import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
 import type {
   AlterEntry,
   ArchiveEntry,
@@ -8,8 +8,8 @@ import type {
   DocumentEntry,
   LogEntry,
   ProducerTuple,
-} from "../../../src/log/types.ts";
-import type { Entry, Index } from "../../../src/raft/types.ts";
+} from "../../../src/core/log/types.ts";
+import type { Entry, Index } from "../../../src/core/raft/types.ts";
 import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
 import { decodeBatch } from "../clients/payload.ts";
 import { requireNext } from "./consumers.ts";

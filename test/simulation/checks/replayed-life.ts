@@ -1,7 +1,7 @@
-import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/log/documents.ts";
-import { slotOf } from "../../../src/log/slot.ts";
-import type { AppSnapshot, LogState, Volume } from "../../../src/log/types.ts";
-import type { Index } from "../../../src/raft/types.ts";
+import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/documents.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
+import type { AppSnapshot, LogState, Volume } from "../../../src/core/log/types.ts";
+import type { Index } from "../../../src/core/raft/types.ts";
 
 /** A life of a log as one of its entries left it. */
 interface Version {

@@ -1,4 +1,4 @@
-import type { Page, PageStart, QueryResult } from "../../../src/transport/protocol.ts";
+import type { Page, PageStart, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import { recordsIn } from "../clients/payload.ts";
 import { Finding } from "./finding.ts";
 import type { Replay } from "./replay.ts";

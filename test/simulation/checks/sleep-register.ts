@@ -1,11 +1,11 @@
-import { type Configuration, membersOf } from "../../../src/raft/configuration.ts";
+import { type Configuration, membersOf } from "../../../src/core/raft/configuration.ts";
 import type {
   AppendEntries,
   AppendEntriesAccepted,
   AppendEntriesRejected,
-} from "../../../src/raft/messages.ts";
-import type { NodeId, SleepMark, Term } from "../../../src/raft/types.ts";
-import type { Status } from "../../../src/transport/status.ts";
+} from "../../../src/core/raft/messages.ts";
+import type { NodeId, SleepMark, Term } from "../../../src/core/raft/types.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { isQuorum } from "./quorums.ts";

@@ -1,7 +1,7 @@
-import { batchOf, decodeLogEntry, encodeLogEntry } from "../../../src/log/entry-codec.ts";
-import { createEntry, type InstallSnapshot } from "../../../src/raft/messages.ts";
-import type { SnapshotWrite } from "../../../src/raft/ready.ts";
-import type { Entry, NodeId, Options } from "../../../src/raft/types.ts";
+import { batchOf, decodeLogEntry, encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
+import { createEntry, type InstallSnapshot } from "../../../src/core/raft/messages.ts";
+import type { SnapshotWrite } from "../../../src/core/raft/ready.ts";
+import type { Entry, NodeId, Options } from "../../../src/core/raft/types.ts";
 import type { Image, Written } from "../world/disk.ts";
 import type { Marks } from "../world/trace.ts";
 import type { CommitRegister } from "./commits.ts";

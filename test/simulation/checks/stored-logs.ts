@@ -1,8 +1,8 @@
+import type { Index } from "../../../src/core/raft/types.ts";
 import { PartCache } from "../../../src/node/archive/part-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
-import type { Index } from "../../../src/raft/types.ts";
-import type { Storage } from "../../../src/storage/contract.ts";
-import type { Page, PullQuery, Query, QueryResult } from "../../../src/transport/protocol.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import type { Page, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
 import type { Replay } from "./replay.ts";

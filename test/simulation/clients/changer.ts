@@ -3,10 +3,10 @@ import {
   type Configuration,
   type Identity,
   isJoint,
-} from "../../../src/raft/configuration.ts";
-import type { MembersChange } from "../../../src/raft/membership.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
-import type { Status } from "../../../src/transport/status.ts";
+} from "../../../src/core/raft/configuration.ts";
+import type { MembersChange } from "../../../src/core/raft/membership.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { require } from "../checks/finding.ts";
 import { Client } from "./client.ts";
 

@@ -1,5 +1,5 @@
-import { archiveByDefault, createCommand } from "../../../src/log/state.ts";
-import type { Settings } from "../../../src/log/types.ts";
+import { archiveByDefault, createCommand } from "../../../src/core/log/state.ts";
+import type { Settings } from "../../../src/core/log/types.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";

@@ -1,6 +1,6 @@
-import { appendCommand, createCommand } from "../../../src/log/state.ts";
-import type { Command } from "../../../src/log/types.ts";
-import type { Answer } from "../../../src/transport/protocol.ts";
+import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import type { Ground } from "./client.ts";
 import type { LogHistory } from "./history.ts";
 import { LogUser } from "./log-user.ts";

@@ -1,5 +1,5 @@
-import type { Appended } from "../../../src/log/outcome.ts";
-import type { Command } from "../../../src/log/types.ts";
+import type { Appended } from "../../../src/core/log/outcome.ts";
+import type { Command } from "../../../src/core/log/types.ts";
 import type { ConsumerSighting, ConsumerWrite } from "../checks/consumers.ts";
 import type { AppendOperation, Observation } from "../checks/linearizability.ts";
 import type { Sighting } from "../checks/sightings.ts";

@@ -1,4 +1,4 @@
-import { toIndex } from "../../../src/raft/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
 import type {
   Answer,
   Page,
@@ -7,7 +7,7 @@ import type {
   QueryAnswer,
   QueryRequest,
   QueryResult,
-} from "../../../src/transport/protocol.ts";
+} from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
 import { Client, type Ground } from "./client.ts";
 import type { LogHistory } from "./history.ts";

@@ -12,8 +12,8 @@ const simulated = [
   "src",
   "test/simulation",
   "test/explore",
-  "test/raft/harness",
-  "test/storage",
+  "test/core/raft/harness",
+  "test/node/storage",
 ];
 
 /** A copy of parts of the project, into which faults are put. */

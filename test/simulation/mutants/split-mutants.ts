@@ -6,9 +6,9 @@ export interface SplitMutant extends Mutant {
   readonly seed: number;
 }
 
-const founding = "src/node/groups/founding.ts";
-const splits = "src/node/groups/splits.ts";
-const splitter = "src/node/groups/splitter.ts";
+const founding = "src/node/splits/founding.ts";
+const splits = "src/node/splits/splits.ts";
+const splitter = "src/node/splits/splitter.ts";
 
 export const splitMutants: readonly SplitMutant[] = [
   {
@@ -76,7 +76,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: the old group compacts before the release",
-    file: "src/node/chores/compaction.ts",
+    file: "src/node/tasks/compaction.ts",
     original: "this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex",
     fault: "commitIndex",
     seed: 2,
@@ -104,7 +104,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a plain log away from its name does not store its slot",
-    file: "src/log/decide.ts",
+    file: "src/core/log/decide.ts",
     original: "slotToStore(command.name, home)",
     fault: "{}",
     seed: 40,
@@ -125,7 +125,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a log of another group can be forked",
-    file: "src/log/decide.ts",
+    file: "src/core/log/decide.ts",
     original: "source === null || !holds(home.slots, source)",
     fault: "source === null",
     seed: 64,
@@ -139,21 +139,21 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a leader forgets that it got half of a snapshot",
-    file: "src/raft/snapshot.ts",
+    file: "src/core/raft/snapshot.ts",
     original: "Math.max(snapshot.index, snapshot.readableIndex)",
     fault: "snapshot.index",
     seed: 592,
   },
   {
     name: "decay: the checksum of an entry is not checked",
-    file: "src/storage/sqlite-entries.ts",
+    file: "src/node/storage/sqlite-entries.ts",
     original: "if (!isIntact(entry)) throw damagedRow(index);",
     fault: "",
     seed: 59,
   },
   {
     name: "decay: the checksum of a header is not checked",
-    file: "src/storage/sqlite-header.ts",
+    file: "src/node/storage/sqlite-header.ts",
     original: 'checksumOf(row, row[length] as Header["state"]) === row[length + 1]',
     fault: "length > 0",
     seed: 11,
@@ -167,14 +167,14 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: a silent member is replaced",
-    file: "src/raft/answers.ts",
+    file: "src/core/raft/answers.ts",
     original: "  progress.isSilent = true;\n",
     fault: '  progress.isSilent = true;\n  progress.fault ??= "storage-lost";\n',
     seed: 1,
   },
   {
     name: "decay: the new node is in the leader's region",
-    file: "src/node/chores/replacer.ts",
+    file: "src/node/tasks/replacer.ts",
     original: 'configuration.regions[due.member] ?? ""',
     fault: "identity.region",
     seed: 3,

@@ -10,10 +10,10 @@ export interface TestedMutant extends Mutant {
 export const testedMutants: readonly TestedMutant[] = [
   {
     name: "follower commit: the leader's reads don't cover it",
-    file: "src/raft/follower-commit.ts",
+    file: "src/core/raft/follower-commit.ts",
     original: "  leader.delegatedIndex = durableIndex;\n",
     fault: "",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/core/raft/follower-commit.test.ts",
     named: "reads cover",
   },
   {
@@ -26,23 +26,23 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "follower commit: in a joint configuration",
-    file: "src/raft/follower-commit.ts",
+    file: "src/core/raft/follower-commit.ts",
     original: "return isStable && ",
     fault: "return ",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/core/raft/follower-commit.test.ts",
     named: "joint",
   },
   {
     name: "follower commit: of an older term's entry",
-    file: "src/raft/follower-commit.ts",
+    file: "src/core/raft/follower-commit.ts",
     original: "  if (mark.lastTerm !== state.currentTerm) return state.commitIndex;\n",
     fault: "",
-    tests: "test/raft/follower-commit.test.ts",
+    tests: "test/core/raft/follower-commit.test.ts",
     named: "older term",
   },
   {
     name: "early election: any pre-vote makes a voter forget its leader",
-    file: "src/raft/election.ts",
+    file: "src/core/raft/election.ts",
     original: "message.from === state.leader && ",
     fault: "",
     tests: "test/node/failure-detector.test.ts",
@@ -66,7 +66,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "split: the old leader calls no added member",
-    file: "src/node/groups/splitter.ts",
+    file: "src/node/splits/splitter.ts",
     original: "of this.#toCall(split)",
     fault: "of this.#contacts",
     tests: "test/routing/lost-nodes.test.ts",
@@ -90,18 +90,18 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "a sleeping leader does not hear that it was removed",
-    file: "src/raft/election.ts",
+    file: "src/core/raft/election.ts",
     original: 'if (state.role.name === "leader" && state.sleepMark === null) return;',
     fault: 'if (state.role.name === "leader") return;',
-    tests: "test/raft/sleep.test.ts",
+    tests: "test/core/raft/sleep.test.ts",
     named: "removed in its sleep",
   },
   {
     name: "a node forgets that it was removed",
-    file: "src/raft/boot.ts",
+    file: "src/core/raft/boot.ts",
     original: "isRemoved: hardState.isRemoved === true,",
     fault: "isRemoved: false,",
-    tests: "test/raft/membership.test.ts",
+    tests: "test/core/raft/membership.test.ts",
     named: "its removal for good",
   },
   {
@@ -114,7 +114,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "split: a node forgets that it has given up",
-    file: "src/node/groups/founding.ts",
+    file: "src/node/splits/founding.ts",
     original: "this.#removeRows(hardState)",
     fault: "this.#removeRows(null)",
     tests: "test/node/split-ends.test.ts",

@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
-import { hasSlot, slotOf } from "../../../src/log/slot.ts";
+import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
+import type { Index } from "../../../src/core/raft/types.ts";
 import { PartsMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
-import type { Index } from "../../../src/raft/types.ts";
-import type { Answer, PageQuery, Query, QueryResult, Request } from "../../../src/transport/protocol.ts";
+import type {
+  Answer,
+  PageQuery,
+  Query,
+  QueryResult,
+  Request,
+} from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
 import { decodeBatch, recordsIn } from "../clients/payload.ts";
 import type { Ledger, Version } from "./ledger.ts";

@@ -1,7 +1,7 @@
-import { Problem } from "../../../src/http/problem.ts";
-import type { Appended } from "../../../src/log/outcome.ts";
-import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/log/state.ts";
-import type { AppendCommand, Batch, Command } from "../../../src/log/types.ts";
+import type { Appended } from "../../../src/core/log/outcome.ts";
+import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
+import type { AppendCommand, Batch, Command } from "../../../src/core/log/types.ts";
+import { Problem } from "../../../src/protocol/http/problem.ts";
 import { newest, notOlderThan } from "../../../src/routing/visit.ts";
 import { require } from "../checks/finding.ts";
 import type { Histories, LogHistory, OpenAppend } from "../clients/history.ts";

@@ -1,10 +1,10 @@
-import { Problem } from "../../../src/http/problem.ts";
-import { hasSlot } from "../../../src/log/slot.ts";
-import { createCommand } from "../../../src/log/state.ts";
-import { isMember, membersOf } from "../../../src/raft/configuration.ts";
-import { toIndex } from "../../../src/raft/types.ts";
+import { hasSlot } from "../../../src/core/log/slot.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { isMember, membersOf } from "../../../src/core/raft/configuration.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { Problem } from "../../../src/protocol/http/problem.ts";
+import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Found } from "../../../src/routing/groups.ts";
-import type { PageQuery, QueryResult } from "../../../src/transport/protocol.ts";
 import { require } from "../checks/finding.ts";
 import { checkHistory } from "../checks/linearizability.ts";
 import { pageQuery, probe } from "./answers.ts";

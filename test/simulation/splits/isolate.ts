@@ -1,6 +1,10 @@
-import { Problem } from "../../../src/http/problem.ts";
-import type { OutcomeOf } from "../../../src/log/outcome.ts";
-import type { Command } from "../../../src/log/types.ts";
+import type { OutcomeOf } from "../../../src/core/log/outcome.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import { Problem } from "../../../src/protocol/http/problem.ts";
+import { answerTo } from "../../../src/protocol/transport/answers.ts";
+import type { Reply } from "../../../src/protocol/transport/requests.ts";
+import { noticing } from "../../../src/protocol/transport/time.ts";
+import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { clusterOf } from "../../../src/routing/cluster.ts";
 import type { Found, LogQuery } from "../../../src/routing/groups.ts";
 import { places } from "../../../src/routing/regions.ts";
@@ -15,10 +19,6 @@ import {
   type Visit,
 } from "../../../src/routing/visit.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";
-import { answerTo } from "../../../src/transport/answers.ts";
-import type { Reply } from "../../../src/transport/protocol.ts";
-import { noticing } from "../../../src/transport/time.ts";
-import { TransportError } from "../../../src/transport/transport-error.ts";
 import { Finding } from "../checks/finding.ts";
 import { listQuery } from "./answers.ts";
 import type { Network } from "./network.ts";

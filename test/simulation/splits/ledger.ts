@@ -1,12 +1,12 @@
-import { batchOf } from "../../../src/log/entry-codec.ts";
-import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/log/limits.ts";
-import { toNatural, unpack } from "../../../src/log/packed.ts";
-import { hasSlot, type Slots, slotOfLife } from "../../../src/log/slot.ts";
-import { type Step, stepKey } from "../../../src/log/splits.ts";
-import type { LogEntry, LogState } from "../../../src/log/types.ts";
-import { type Configuration, decodeConfiguration } from "../../../src/raft/configuration.ts";
-import { type Entry, type Index, toIndex } from "../../../src/raft/types.ts";
-import { toLogEntry } from "../../../src/storage/row.ts";
+import { batchOf } from "../../../src/core/log/entry-codec.ts";
+import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { toNatural, unpack } from "../../../src/core/log/packed.ts";
+import { hasSlot, type Slots, slotOfLife } from "../../../src/core/log/slot.ts";
+import { type Step, stepKey } from "../../../src/core/log/splits.ts";
+import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
+import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
+import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
+import { toLogEntry } from "../../../src/node/storage/row.ts";
 import { decodeBatch } from "../clients/payload.ts";
 
 /** The newest life of a name, as one entry has left it. */

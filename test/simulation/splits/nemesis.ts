@@ -1,4 +1,4 @@
-import { groupNameAt } from "../../../src/log/slot.ts";
+import { groupNameAt } from "../../../src/core/log/slot.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";
 import type { Operator } from "./operator.ts";

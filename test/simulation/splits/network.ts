@@ -1,8 +1,8 @@
+import type { Message } from "../../../src/core/raft/messages.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
-import type { NodeAddress, Reply, Request } from "../../../src/transport/protocol.ts";
-import type { Status } from "../../../src/transport/status.ts";
+import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { Bucket } from "../world/bucket.ts";
 import { Machine, type Terms, type Wire } from "./machine.ts";
 import { Oracle } from "./oracle.ts";

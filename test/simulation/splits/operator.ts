@@ -6,11 +6,11 @@ import {
   isSameIdentity,
   membersOf,
   votersOf,
-} from "../../../src/raft/configuration.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
+} from "../../../src/core/raft/configuration.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { Request } from "../../../src/protocol/transport/requests.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { inIdentity } from "../../../src/routing/cluster.ts";
-import type { Request } from "../../../src/transport/protocol.ts";
-import type { Status } from "../../../src/transport/status.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";

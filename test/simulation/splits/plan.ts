@@ -1,4 +1,4 @@
-import type { NodeOptions } from "../../../src/node/options.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import type { Plan } from "../world/plan.ts";
 import { Random } from "../world/random.ts";

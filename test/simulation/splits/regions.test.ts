@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { Problem } from "../../../src/http/problem.ts";
-import { appendCommand, createCommand } from "../../../src/log/state.ts";
-import type { ProducerTuple } from "../../../src/log/types.ts";
+import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
+import type { ProducerTuple } from "../../../src/core/log/types.ts";
+import { Problem } from "../../../src/protocol/http/problem.ts";
 import { encodeBatch } from "../clients/payload.ts";
 import type { Isolate } from "./isolate.ts";
 import { inRegions, type Regions, regions } from "./regions.ts";

@@ -1,7 +1,7 @@
-import { roundTripMs } from "../../../src/distance/round-trips.ts";
-import { optionsFrom } from "../../../src/node/options.ts";
+import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { places, type Region } from "../../../src/routing/regions.ts";
 import type { Call } from "../../../src/routing/world.ts";
+import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { Isolate } from "./isolate.ts";
 import type { Machine } from "./machine.ts";
 import { Network } from "./network.ts";

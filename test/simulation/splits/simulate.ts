@@ -1,4 +1,4 @@
-import { bootstrapIdentity } from "../../../src/raft/configuration.ts";
+import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
 import { clusterOf, groupsOf, inIdentity } from "../../../src/routing/cluster.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";

@@ -1,6 +1,6 @@
-import type { AppendEntries, Message } from "../../../src/raft/messages.ts";
-import type { Entry } from "../../../src/raft/types.ts";
-import { column, type Sql, type SqlValue } from "../../../src/storage/database.ts";
+import type { AppendEntries, Message } from "../../../src/core/raft/messages.ts";
+import type { Entry } from "../../../src/core/raft/types.ts";
+import { column, type Sql, type SqlValue } from "../../../src/node/storage/database.ts";
 import type { Random } from "./random.ts";
 
 export const hasEntries = (message: Message): message is AppendEntries =>

@@ -1,8 +1,8 @@
-import type { LogId } from "../../../src/log/types.ts";
-import type { Document, Life, LogView } from "../../../src/log/view.ts";
-import { decodeConfiguration, type Identity } from "../../../src/raft/configuration.ts";
-import type { Persist } from "../../../src/raft/ready.ts";
-import type { PlacedConfiguration } from "../../../src/raft/state.ts";
+import type { LogId } from "../../../src/core/log/types.ts";
+import type { Document, Life, LogView } from "../../../src/core/log/view.ts";
+import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
+import type { Persist } from "../../../src/core/raft/ready.ts";
+import type { PlacedConfiguration } from "../../../src/core/raft/state.ts";
 import {
   type Entry,
   type HardState,
@@ -11,7 +11,7 @@ import {
   type SleepMark,
   type SnapshotMark,
   type Term,
-} from "../../../src/raft/types.ts";
+} from "../../../src/core/raft/types.ts";
 import type {
   BatchRange,
   Boot,
@@ -21,10 +21,10 @@ import type {
   NameRange,
   RowPlace,
   Storage,
-} from "../../../src/storage/contract.ts";
-import { SqliteStorage } from "../../../src/storage/sqlite.ts";
-import { insertNode } from "../../../src/storage/sqlite-node.ts";
-import { UnsyncedDatabase } from "../../storage/unsynced-database.ts";
+} from "../../../src/node/storage/contract.ts";
+import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
+import { insertNode } from "../../../src/node/storage/sqlite-node.ts";
+import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
 import { require } from "../checks/finding.ts";
 

@@ -1,4 +1,4 @@
-import type { NodeOptions } from "../../../src/node/options.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
 

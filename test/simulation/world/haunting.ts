@@ -1,6 +1,6 @@
+import { InvariantError } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { InvariantError } from "../../../src/raft/types.ts";
-import type { Storage } from "../../../src/storage/contract.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { Surroundings } from "./world.ts";
 
 /** The platform has started another life of this object: the storage belongs to that one now. */

@@ -1,5 +1,5 @@
-import type { Message } from "../../../src/raft/messages.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { Message } from "../../../src/core/raft/messages.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import { interfere } from "./stranger.ts";

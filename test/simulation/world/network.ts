@@ -1,6 +1,6 @@
-import type { Message } from "../../../src/raft/messages.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
-import type { Answer, Request } from "../../../src/transport/protocol.ts";
+import type { Message } from "../../../src/core/raft/messages.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { damage, hasEntries } from "./damage.ts";
 import type { Machine, Wire } from "./machine.ts";
 import type { Timer } from "./scheduler.ts";

@@ -1,4 +1,4 @@
-import type { NodeOptions } from "../../../src/node/options.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 
 /** Probabilities are of one call, one write or one alarm; `…EveryMs` are means, 0 for never. */
 export interface Plan {

@@ -1,4 +1,4 @@
-import { untilServed } from "../../../../src/local/requests.ts";
+import { untilServed } from "../../../../src/tools/local/requests.ts";
 import { recordsPath } from "../../cluster.ts";
 import type { Server, Work } from "../../contender.ts";
 import { applyLoad, type LoadRequest } from "../../load.ts";

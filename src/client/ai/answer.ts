@@ -1,0 +1,235 @@
+import type { LogRecord, RecordInput } from "../codec.ts";
+import { isProblem } from "../errors.ts";
+import type { Log } from "../log.ts";
+import type { LogDescription } from "../log-description.ts";
+import { type Duration, toMs } from "../options.ts";
+import type { Producer } from "../producer.ts";
+import { recordsOf } from "./fragments.ts";
+
+/** How answers are written and kept. Give all servers of an application the same options. */
+export interface AnswerOptions {
+  /** An answer is deleted when nobody has read it for this long. @default "1d" */
+  readonly keep?: Duration;
+  /** The pieces of this time share one append. A longer time costs less, but the text arrives in larger steps. @default 100 */
+  readonly linger?: Duration;
+  /**
+   * A writer that has written nothing for this long counts as dead, and its answer ends with an error. A living writer writes at
+   * least four times within this time. Keep it above 10 s, so that an answer outlasts an election in the cluster.
+   * @default "20s"
+   */
+  readonly silence?: Duration;
+  /** An answer ends with an error if its model or a tool has sent nothing for this long. @default "10m" */
+  readonly patience?: Duration;
+}
+
+/** The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK. */
+export const stopped = { type: "abort" };
+export const broken = { type: "error", errorText: "The answer broke off." };
+
+/** An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer back. */
+const fencingToken = "answer";
+
+/** Whether somebody else has ended or deleted the answer. */
+const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
+
+/**
+ * One answer in a log of its own. Each value is a piece, or `null`: the writer's sign of life. The log is closed when the
+ * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
+ */
+export class Answer {
+  readonly log: Log;
+  /** How long the log outlives its last use, s. */
+  readonly ttlS: number;
+  readonly #timing: Timing;
+
+  constructor(log: Log, { keep = "1d", linger = 100, silence = "20s", patience = "10m" }: AnswerOptions) {
+    this.log = log;
+    this.ttlS = Math.ceil(toMs(keep) / 1_000);
+    this.#timing = { lingerMs: toMs(linger), silenceMs: toMs(silence), patienceMs: toMs(patience) };
+  }
+
+  /** The last part of the log's name. */
+  get id(): string {
+    return this.log.name.slice(this.log.name.lastIndexOf("/") + 1);
+  }
+
+  /**
+   * Creates the log, and returns the number of its first record. That is not 0 if an earlier log with this name has expired.
+   * @param ttlS null: the log stays until it is deleted
+   */
+  async create(ttlS: number | null = this.ttlS): Promise<number> {
+    const state = await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
+    if (state.fencingToken === null && !state.closed) await this.log.fence(fencingToken);
+    return state.earliest;
+  }
+
+  /** Stores the first pieces of a new answer, before it has a writer. Returns the number of their records. */
+  async prefill(pieces: readonly unknown[]): Promise<number> {
+    const records = pieces.flatMap(recordsOf);
+    // One record is not worth a producer's session.
+    if (records.length === 1) return (await this.log.append(records, { fencingToken })).end;
+    const producer = this.log.producer({ fencingToken });
+    for (const record of records) void producer.append(record);
+    await producer.close();
+    return records.length;
+  }
+
+  /** Null: the answer never began, or has expired. */
+  state(): Promise<LogDescription | null> {
+    return unlessMissing(this.log.describe());
+  }
+
+  writer(): Writer {
+    return new Writer(this, this.#timing);
+  }
+
+  /** Appends the last pieces and closes the log, unless the answer has ended or does not exist. */
+  async endWith(pieces: readonly object[], expectedSeq?: number): Promise<void> {
+    const state = await this.state();
+    if (state?.closed !== false) return;
+    const terms = { close: true, expectedSeq, fencingToken: state.fencingToken ?? undefined };
+    await this.log.append(pieces.flatMap(recordsOf), terms).catch((error: unknown) => {
+      if (!isOver(error)) throw error;
+    });
+  }
+
+  /** The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the answer for all. */
+  async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
+    // The condition protects a living writer from a reader that lags. After a failure, the next tick tries again.
+    const watch = (next: number) =>
+      setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
+    let timer = watch(from);
+    try {
+      for await (const record of this.log.tail({ from, signal })) {
+        clearInterval(timer);
+        yield record;
+        timer = watch(record.seq + 1);
+      }
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** Whether a living writer is at work. It waits for the writer's next record, so no clocks are compared. */
+  async isRunning(): Promise<boolean> {
+    const state = await this.state();
+    if (state?.closed !== false) return false;
+    const records = this.follow(state.tail);
+    await unlessMissing(records.next());
+    await records.return();
+    return (await this.state())?.closed === false;
+  }
+}
+
+interface Timing {
+  readonly lingerMs: number;
+  readonly silenceMs: number;
+  readonly patienceMs: number;
+}
+
+/** Appends the pieces of an answer in batches, and signs of life while there are no pieces. Its methods never throw. */
+export class Writer {
+  readonly #answer: Answer;
+  readonly #lost = new AbortController();
+  readonly #producer: Producer;
+  readonly #beats: ReturnType<typeof setInterval>;
+  /** The beats since the last piece. */
+  #idleBeats = 0;
+  #ending: Promise<void> | null = null;
+  #hasFailed = false;
+
+  constructor(answer: Answer, { lingerMs, silenceMs, patienceMs }: Timing) {
+    // Every second beat without a piece writes a sign of life. So the longest silence is two beats.
+    const beatMs = silenceMs / 8;
+    this.#answer = answer;
+    this.#producer = answer.log.producer({ lingerMs, fencingToken, signal: this.#lost.signal });
+    this.#beats = setInterval(() => {
+      this.#idleBeats += 1;
+      if (this.#idleBeats * beatMs > patienceMs)
+        this.fail(new Error("The model has sent nothing for too long."));
+      else if (this.#idleBeats % 2 === 0) this.#append(null);
+    }, beatMs);
+  }
+
+  /** Is aborted when the log takes no more pieces: the answer was stopped, or has failed. */
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Whether the signal was aborted by a failure, and not by a stop. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** Adds a piece, and waits until there is room for more. A piece after the answer's end is dropped. */
+  async write(piece: unknown): Promise<void> {
+    this.#idleBeats = 0;
+    this.#append(piece);
+    await this.#producer.ready().catch(() => {});
+  }
+
+  /** Stores all pieces, and closes the log. If the answer has failed, it only waits until that is stored. */
+  end(): Promise<void> {
+    this.#ending ??= this.#finish(null);
+    return this.#ending;
+  }
+
+  /** Stores all pieces, and ends the answer with an error. The viewers don't get the reason, which may contain secrets. */
+  fail(reason: unknown): void {
+    this.#ending ??= this.#finish({ reason });
+  }
+
+  #append(json: unknown): void {
+    if (this.#ending !== null) return;
+    // The producer would go on after a piece that it can't store, and leave a gap.
+    const giveUp = (error: unknown) => {
+      this.#lose(error);
+      this.fail(error);
+    };
+    try {
+      for (const record of recordsOf(json)) this.#producer.append(record).catch(giveUp);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  async #finish(failure: { readonly reason: unknown } | null): Promise<void> {
+    clearInterval(this.#beats);
+    try {
+      await this.#producer.close();
+      if (failure !== null) throw failure.reason;
+      await this.#answer.log.close();
+    } catch (error) {
+      this.#lose(error);
+      // If this fails too, a viewer ends the answer.
+      await this.#answer.endWith([broken]).catch(() => {});
+    }
+  }
+
+  #lose(error: unknown): void {
+    if (this.signal.aborted) return;
+    this.#hasFailed = !isOver(error);
+    if (this.#hasFailed) console.error(`The answer in ${this.#answer.log.name} broke off.`, error);
+    // The AI SDK treats any reason but the default one as an error of the model.
+    this.#lost.abort();
+  }
+}
+
+/** Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds after a retry. */
+export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
+  try {
+    await log.append(record, { expectedSeq: seq });
+    return true;
+  } catch (error) {
+    if (isProblem(error, "sequence-mismatch", "log-closed", "log-not-found")) return false;
+    throw error;
+  }
+}
+
+/** The result of a request about a log. Null: there is no such log. */
+export function unlessMissing<T>(result: Promise<T>): Promise<T | null> {
+  return result.catch((error: unknown) => {
+    if (isProblem(error, "log-not-found")) return null;
+    throw error;
+  });
+}

@@ -1,0 +1,160 @@
+import { randomId } from "../appending.ts";
+import type { Log } from "../log.ts";
+import type { Timberline } from "../timberline.ts";
+import { type Answer, stopped, unlessMissing } from "./answer.ts";
+import { type AnswersOptions, answerOf, deleteAnswers, type Pieces, write } from "./answers.ts";
+import { lastParameter, versionOf } from "./events.ts";
+import { valuesIn } from "./fragments.ts";
+import { beginTurn, deleteHistory, type History, readHistory } from "./history.ts";
+import { type ChatMessage, chunksOf, coalesce, type Fields, withoutOpenCalls } from "./messages.ts";
+import { busy, eventStream, positionIn, resumed } from "./responses.ts";
+import { merged } from "./submission.ts";
+
+/** How a chat's answers are written and read. */
+export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
+  /** The function of this name from the package `ai`. So the server builds a message with the same code as your pages. */
+  readonly readUIMessageStream: (options: never) => AsyncIterable<ChatMessage>;
+}
+
+type Ask = (turn: {
+  messages: ChatMessage[];
+  messageId: string;
+  abortSignal: AbortSignal;
+}) => Pieces | Promise<Pieces>;
+
+/** Without this chunk, a page with `sendAutomaticallyWhen` would go on with an answer that was stopped after a tool. */
+const interrupted = { type: "finish", finishReason: "interrupted" };
+
+/**
+ * One chat, whose owner has been checked. Nothing is saved when an answer ends: the newest message is always built from the
+ * answer's log, and the next turn moves it into the history. So the chat has what its viewers saw, also after a stop or a crash.
+ */
+export class Chat {
+  readonly #client: Timberline;
+  readonly #name: string;
+  readonly #options: ChatOptions;
+  readonly #log: Log;
+
+  constructor(client: Timberline, name: string, options: ChatOptions) {
+    this.#client = client;
+    this.#name = name;
+    this.#options = options;
+    this.#log = client.log(`${name}/messages`);
+  }
+
+  async messages(): Promise<readonly ChatMessage[]> {
+    const history = await readHistory(this.#log);
+    const state = await this.#newest(history)?.state();
+    return state?.closed === true ? this.#withAnswer(history) : history.messages;
+  }
+
+  async submit(request: Request, sent: readonly ChatMessage[], ask: Ask): Promise<Response> {
+    const shown = positionIn(request).id;
+    const history = await readHistory(this.#log);
+    if (await this.#newest(history)?.isRunning()) throw busy();
+    const { turn: newest } = history;
+    const isCurrent =
+      newest === null ||
+      (newest.isCurrent && shown === newest.answer) ||
+      beganWith(request, history.messages.at(-1));
+    const prompt = merged(await this.#withAnswer(history), sent, isCurrent);
+    const answer = this.#answer(randomId());
+    const continued = prompt.at(-1)?.role === "assistant" ? prompt.at(-1) : undefined;
+    const message = continued ?? { id: answer.id, role: "assistant", parts: [] };
+
+    await answer.create(null);
+    const from = await answer.prefill(chunksOf(message));
+    const turn = { answer: answer.id, from, previous: newest?.answer, isCurrent };
+    if (!(await beginTurn(this.#log, history, continued ? prompt : [...prompt, message], turn))) {
+      await this.#discard(answer.id);
+      throw busy();
+    }
+    const writing = write(answer.writer(), async function* (abortSignal) {
+      const messageId = message.id;
+      for await (const chunk of await ask({ messages: withoutOpenCalls(prompt), messageId, abortSignal }))
+        yield (chunk as Fields).type === "start" ? { ...(chunk as Fields), messageId } : chunk;
+    });
+    this.#options.waitUntil?.(writing);
+    await this.#discard(newest?.previous);
+    return eventStream(answer, continued ? from : 0);
+  }
+
+  async resume(request: Request): Promise<Response> {
+    const position = positionIn(request);
+    if (position.id !== undefined) return resumed(this.#answer(position.id), position);
+    const history = await readHistory(this.#log);
+    const answer = this.#newest(history);
+    const last = new URL(request.url).searchParams.get(lastParameter);
+    if (last === null) return resumed(answer, position);
+    // An answer would be out of place in a page that lacks its question.
+    if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
+    // The answer may have ended while the page was loading. A needless replay would run the page's tools again.
+    const hasAll =
+      (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
+    return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });
+  }
+
+  async stop(request: Request): Promise<void> {
+    const { id } = positionIn(request);
+    const answer = id === undefined ? this.#newest(await readHistory(this.#log)) : this.#answer(id);
+    await answer?.endWith([interrupted, stopped]);
+  }
+
+  async clear(): Promise<void> {
+    await unlessMissing(deleteHistory(this.#log));
+    await deleteAnswers(this.#client, this.#name);
+  }
+
+  /** The messages, with the pieces of the newest answer in the last one. */
+  async #withAnswer({ messages, turn }: History): Promise<readonly ChatMessage[]> {
+    let message = messages.at(-1);
+    if (turn === null || message === undefined) return messages;
+    const chunks = (await unlessMissing(chunksIn(this.#answer(turn.answer).log, turn.from))) ?? [];
+    const stream = new ReadableStream({
+      start(controller) {
+        for (const chunk of chunks) controller.enqueue(chunk);
+        controller.close();
+      },
+    });
+    const versions = this.#options.readUIMessageStream({
+      message: structuredClone(message),
+      stream,
+    } as never);
+    for await (const version of versions) message = version;
+    // The SDK leaves fields that are `undefined`, and some frameworks can't pass those to a page.
+    return messages.with(-1, JSON.parse(JSON.stringify(message)));
+  }
+
+  /** If this fails, the log stays until the chat is cleared. */
+  async #discard(id: string | undefined): Promise<void> {
+    const log = id === undefined ? null : this.#answer(id).log;
+    await log?.delete().catch(() => {});
+  }
+
+  #newest({ turn }: History): Answer | null {
+    return turn && this.#answer(turn.answer);
+  }
+
+  #answer(id: string): Answer {
+    return answerOf(this.#client, this.#name, id, this.#options);
+  }
+}
+
+/** Whether the page was loaded with any version of this message as its last one. */
+function beganWith(request: Request, message: ChatMessage | undefined): boolean {
+  return (
+    message !== undefined &&
+    new URL(request.url).searchParams.get(lastParameter)?.split(":")[0] === message.id
+  );
+}
+
+/** The chunks that a page reads. It stops at the first error. */
+async function chunksIn(log: Log, from: number): Promise<Fields[]> {
+  const chunks: Fields[] = [];
+  for await (const { json } of valuesIn(log.read({ from }))) {
+    const chunk = json as Fields | null;
+    if (chunk?.type === "error") break;
+    if (chunk !== null) coalesce(chunks, chunk);
+  }
+  return chunks;
+}

@@ -1,0 +1,79 @@
+/** The requests and responses that `Answers` and `chatRoute` have in common. */
+import { isProblem } from "../errors.ts";
+import type { Answer } from "./answer.ts";
+import { answerHeader, bodyOf, lastLine, placeParameter } from "./events.ts";
+import { valuesIn } from "./fragments.ts";
+
+/** A request that gets a 4xx. The page shows the message. */
+export class Refusal extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const busy = (): Refusal => new Refusal(409, "Another answer in this chat is still running.");
+const noSuchEvent = (): Refusal => new Refusal(400, "This is not the id of an event.");
+
+export const uncached = { "Cache-Control": "no-store" };
+export const nothing = (): Response => new Response(null, { status: 204, headers: uncached });
+
+/** Turns refusals into responses. A chat's name often comes from a browser, so a name that is not valid is the request's fault. */
+export function refusing(respond: () => Promise<Response>): Promise<Response> {
+  return respond().catch((error: unknown) => {
+    if (error instanceof Refusal) return new Response(error.message, { status: error.status });
+    if (isProblem(error, "invalid-request")) return new Response(error.problem.detail, { status: 400 });
+    throw error;
+  });
+}
+
+/** A position in an answer, as a request names it. */
+export interface Position {
+  /** Undefined: the chat's newest answer. */
+  readonly id: string | undefined;
+  readonly from: number;
+  readonly evenIfEnded: boolean;
+}
+
+export function positionIn(request: Request): Position {
+  const named = request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(placeParameter);
+  const found = /^(?:newest|([0-9a-f]{24}):(\d{1,15}))$/.exec(named ?? "newest");
+  if (found === null) throw noSuchEvent();
+  return { id: found[1], from: Number(found[2] ?? 0), evenIfEnded: named !== null };
+}
+
+/** The events of an answer that may be missing, or may have ended. */
+export async function resumed(answer: Answer | null, { from, evenIfEnded }: Position): Promise<Response> {
+  const state = await answer?.state();
+  if (!answer || !state || (state.closed && !evenIfEnded)) return nothing();
+  if (from > state.tail) throw noSuchEvent();
+  return eventStream(answer, from);
+}
+
+export function eventStream(answer: Answer, from: number): Response {
+  const { id } = answer;
+  async function* events(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
+    // Some servers send the headers only with the first bytes.
+    yield `id: ${id}:${from}\n\n`;
+    try {
+      for await (const { seq, json } of valuesIn(answer.follow(from, signal)))
+        yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${JSON.stringify(json)}\n`}\n`;
+      yield `${lastLine}\n\n`;
+    } catch (error) {
+      // The chat was cleared. The viewer learns that when it connects again.
+      if (!isProblem(error, "log-not-found")) throw error;
+    }
+  }
+  return new Response(bodyOf(events), {
+    headers: {
+      "Content-Type": "text/event-stream",
+      // These two keep proxies from holding events back.
+      "Cache-Control": "no-store, no-transform",
+      "X-Accel-Buffering": "no",
+      [answerHeader]: `${id}:${from}`,
+      "Access-Control-Expose-Headers": answerHeader,
+    },
+  });
+}

@@ -1,0 +1,210 @@
+import { within } from "../pause.ts";
+import type { Timberline } from "../timberline.ts";
+import { Answer, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
+import { valuesIn } from "./fragments.ts";
+
+/** Where a store keeps its streams, and how. */
+export interface StoreOptions extends AnswerOptions {
+  /** A stream's log has this prefix, then `stream-`, then the stream's id. @default "streams/" */
+  readonly prefix?: string;
+}
+
+/** Asks a model. The signal is aborted when the stream is stopped or has failed. */
+export type StreamSource = (signal: AbortSignal) => ReadableStream<string> | Promise<ReadableStream<string>>;
+
+/** The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and `source` and `stop`. */
+export interface ResumableStreamStore {
+  readonly publisher: {
+    connect(): Promise<void>;
+    publish(channel: string, message: string): Promise<void>;
+    set(key: string, value: string): Promise<void>;
+    get(key: string): Promise<string | null>;
+    incr(key: string): Promise<number>;
+  };
+  readonly subscriber: {
+    connect(): Promise<void>;
+    subscribe(channel: string, callback: (message: string) => void): Promise<void>;
+    unsubscribe(channel: string): Promise<void>;
+  };
+  /**
+   * Makes the function that the package calls for a new stream. Always use it: the package does not handle a stream that fails.
+   * Node would end with an unhandled rejection, and the viewers would not be told.
+   * @example await context.resumableStream(id, store.source(id, (signal) => ask(signal)));
+   */
+  source(streamId: string, ask: StreamSource): () => ReadableStream<string>;
+  /** Ends a stream for all its viewers, from any server. It does nothing if the stream has ended, or does not exist. */
+  stop(streamId: string): Promise<void>;
+}
+
+/**
+ * Makes a store for the package `resumable-stream`. The client's token needs the actions `read`, `append` and `admin`.
+ * @example const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
+ */
+export function resumableStreamStore(client: Timberline, options: StoreOptions = {}): ResumableStreamStore {
+  const store = new Store(client, options);
+  return {
+    publisher: store,
+    subscriber: store,
+    source: (streamId, ask) => () => store.source(streamId, ask),
+    stop: (streamId) => store.answer(streamId).endWith([stopped]),
+  };
+}
+
+/** The package's value for a stream that has ended, and its message that ends a viewer's stream. */
+const doneValue = "DONE";
+const doneMessage = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\n";
+
+/**
+ * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost appends for each
+ * viewer, and lose the stream with the writer. So this store acts as the writer's only viewer, and writes one log. It answers the
+ * real viewers from that log.
+ */
+class Store {
+  readonly #client: Timberline;
+  readonly #options: StoreOptions;
+  /** The streams that `incr` has won, and that have no writer yet. */
+  readonly #won = new Set<string>();
+  /** By the stream's id. That id is also the writer's only viewer. */
+  readonly #writers = new Map<string, Writer>();
+  /** By the viewer's id, which is a UUID. */
+  readonly #viewers = new Map<string, Viewer>();
+
+  constructor(client: Timberline, options: StoreOptions) {
+    this.#client = client;
+    this.#options = options;
+  }
+
+  answer(streamId: string): Answer {
+    const { prefix = "streams/" } = this.#options;
+    // An id may begin with `_` or `-`, but a part of a log's name may not.
+    return new Answer(this.#client.log(`${prefix}stream-${streamId}`), this.#options);
+  }
+
+  /** The model's stream. It never fails, and ends as soon as the writer does. */
+  source(streamId: string, ask: StreamSource): ReadableStream<string> {
+    const writer = this.#writers.get(streamId);
+    if (writer === undefined) throw new Error(`This store does not write the stream ${streamId}.`);
+    const reader = (async () => (await ask(writer.signal)).getReader())();
+    const read = async () => (await reader).read();
+    let last = "";
+    return new ReadableStream(
+      {
+        async pull(controller) {
+          try {
+            const { done, value } = await within(read(), writer.signal);
+            if (done) return controller.close();
+            last = value;
+            controller.enqueue(value);
+          } catch (error) {
+            writer.fail(error);
+            await writer.end();
+            reader.then((source) => source.cancel()).catch(() => {});
+            for (const event of lastEvents(last, writer.hasFailed ? broken : stopped))
+              controller.enqueue(event);
+            controller.close();
+          }
+        },
+      },
+      // Without reading ahead, all pieces before a failure have reached the writer.
+      { highWaterMark: 0 },
+    );
+  }
+
+  async connect(): Promise<void> {}
+
+  async get(key: string): Promise<string | null> {
+    const state = await this.answer(parsed(key).id).state();
+    return state === null ? null : state.closed ? doneValue : "1";
+  }
+
+  /** The caller that gets 1 becomes the stream's writer. */
+  async incr(key: string): Promise<number> {
+    const { id } = parsed(key);
+    if (await this.#claim(id)) {
+      this.#won.add(id);
+      return 1;
+    }
+    // The package expects the error of Redis for a stream that has ended.
+    if ((await this.get(key)) === doneValue) throw new Error("ERR value is not an integer or out of range");
+    return 2;
+  }
+
+  async set(key: string, value: string): Promise<void> {
+    if (value === doneValue) await this.#writers.get(parsed(key).id)?.end();
+  }
+
+  /** A writer subscribes to the requests for its stream, and a viewer to its own chunks. */
+  async subscribe(channel: string, send: (message: string) => void): Promise<void> {
+    const { kind, id } = parsed(channel);
+    if (kind === "chunk") return void this.#viewers.set(id, { send, left: new AbortController() });
+    if (!this.#won.delete(id) && !(await this.#claim(id)))
+      throw new Error(`The stream ${id} exists already.`);
+    const writer = this.answer(id).writer();
+    this.#writers.set(id, writer);
+    writer.signal.addEventListener("abort", () => this.#writers.delete(id));
+    send(JSON.stringify({ listenerId: id }));
+  }
+
+  async unsubscribe(channel: string): Promise<void> {
+    const { kind, id } = parsed(channel);
+    if (kind === "request") return void this.#writers.delete(id);
+    this.#viewers.get(id)?.left.abort();
+    this.#viewers.delete(id);
+  }
+
+  /** A writer publishes chunks, and a viewer its request for a stream. */
+  async publish(channel: string, message: string): Promise<void> {
+    const { kind, id } = parsed(channel);
+    if (kind === "chunk") return message === "" ? undefined : this.#writers.get(id)?.write(message);
+    const request = JSON.parse(message) as { readonly listenerId: string; readonly skipCharacters?: number };
+    const viewer = this.#viewers.get(request.listenerId);
+    if (viewer !== undefined) void show(this.answer(id), viewer, request.skipCharacters ?? 0);
+  }
+
+  async #claim(streamId: string): Promise<boolean> {
+    const answer = this.answer(streamId);
+    return claim(answer.log, await answer.create(), { json: null });
+  }
+}
+
+interface Viewer {
+  readonly send: (message: string) => void;
+  readonly left: AbortController;
+}
+
+/** The parts of a key or a channel. `keyPrefix` is left out: the option `prefix` has its job. */
+function parsed(name: string): { readonly kind: string; readonly id: string } {
+  const [, kind, id] = /:rs:(sentinel|request|chunk):(.*)$/s.exec(name) ?? [];
+  if (kind === undefined || id === undefined) throw new Error(`${name} is not a name of resumable-stream 2.`);
+  return { kind, id };
+}
+
+/** Sends a stream to a viewer, without its first `skip` characters. It never throws. */
+async function show(answer: Answer, { send, left }: Viewer, skip: number): Promise<void> {
+  // The package waits only a second for the first message.
+  send("");
+  let last = "";
+  let length = 0;
+  try {
+    const first = (await answer.state())?.earliest ?? 0;
+    for await (const { json } of valuesIn(answer.follow(first, left.signal))) {
+      if (typeof json === "string") {
+        if (length + json.length > skip) send(json.slice(Math.max(0, skip - length)));
+        length += json.length;
+        last = json;
+      } else if (json !== null) lastEvents(last, json).forEach(send);
+    }
+  } catch (error) {
+    if (left.signal.aborted) return;
+    console.error(`The stream in ${answer.log.name} can't be read.`, error);
+    lastEvents(last, broken).forEach(send);
+  }
+  send(doneMessage);
+}
+
+/** The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say why the stream ends. */
+function lastEvents(last: string, piece: unknown): string[] {
+  return last.startsWith('data: {"type":') && last.endsWith("\n\n")
+    ? [`data: ${JSON.stringify(piece)}\n\n`]
+    : [];
+}

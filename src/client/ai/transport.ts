@@ -1,0 +1,233 @@
+import { piecesOf } from "../failure.ts";
+import { backoffMs, pause, whenAborted, within } from "../pause.ts";
+import {
+  answerHeader,
+  bodyOf,
+  lastLine,
+  lastParameter,
+  messagesParameter,
+  placeParameter,
+  versionOf,
+} from "./events.ts";
+import type { ChatMessage } from "./messages.ts";
+
+type HeaderValues = Record<string, string> | Headers;
+type Credentials = "omit" | "same-origin" | "include";
+type MaybeLater<T> = T | PromiseLike<T>;
+
+/** What `resumableTransport` takes in addition to the options of the transport's class. */
+export interface ResumableOptions {
+  /** The address of a `chatRoute`, with the `id` of one chat. */
+  readonly api: string;
+  /**
+   * The messages that the page begins with, as the route gave them. With them the route can tell whether an answer has ended while
+   * the page was loading, and whether the page is out of date.
+   * @default only a running answer is shown
+   */
+  readonly messages?: readonly ChatMessage[];
+  /** As for the transport's class. A function is also called for each stop and each new connection. @default none */
+  readonly headers?: MaybeLater<HeaderValues> | (() => MaybeLater<HeaderValues>);
+  /** As for the transport's class: whether requests carry cookies. @default "same-origin" */
+  readonly credentials?: MaybeLater<Credentials> | (() => MaybeLater<Credentials>);
+  /** Sends the requests. @default the global fetch */
+  readonly fetch?: typeof fetch;
+}
+
+/**
+ * Makes a transport for one chat, from the AI SDK's `DefaultChatTransport` or assistant-ui's `AssistantChatTransport`. After a
+ * lost connection it goes on with the next piece.
+ *
+ * Its method `stop` ends the answer for all viewers, and throws if the server can't be reached. The `stop` of `useChat` can't do
+ * that, because it is also called when a component is removed. Its method `clear` deletes the chat on the server, and throws too.
+ * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
+ */
+export function resumableTransport<Class extends new (options: never) => object>(
+  Transport: Class,
+  options: ConstructorParameters<Class>[0] & ResumableOptions,
+): InstanceType<Class> & { readonly stop: () => Promise<void>; readonly clear: () => Promise<void> } {
+  const viewer = new Viewer(options);
+  const { api } = options;
+  const all = {
+    ...(options as ResumableOptions),
+    fetch: (url: string, init: RequestInit) => viewer.fetch(url, init),
+    prepareReconnectToStreamRequest: () => ({ api }),
+    // assistant-ui resumes only if this storage has an id. It always has one, because only the server knows what is running.
+    resumable: { resumeApi: api, storage: { getStreamId: () => api, setStreamId() {}, clear() {} } },
+  };
+  return Object.assign(new Transport(all as never) as InstanceType<Class>, {
+    stop: () => viewer.stop(),
+    clear: () => viewer.clear(),
+  });
+}
+
+/** A connection without bytes for this long is lost, ms. The server passes on the writer's signs of life. */
+const stallMs = 60_000;
+/** A viewer gives up after this many connections in a row without a new event. That takes about a minute if they fail at once. */
+const attemptsMax = 30;
+
+/** An answer that a page shows. */
+interface Shown {
+  /** The id of the last event. */
+  place: string;
+  isComplete: boolean;
+  /** The request that found the answer, without its body and its signal. */
+  readonly request: RequestInit;
+}
+
+/** The requests of a page about one chat. */
+class Viewer {
+  readonly #options: ResumableOptions;
+  /** Tells the server what the page was loaded with. */
+  readonly #loaded: string;
+  /** The last answer. It is a promise, so that a stop waits for a request that is under way. */
+  #shown: Promise<Shown | null> = Promise.resolve(null);
+
+  constructor(options: ResumableOptions) {
+    this.#options = options;
+    const { messages } = options;
+    this.#loaded = messages ? `${lastParameter}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
+  }
+
+  /** Sends a request of the transport. If the response has an answer, its body outlasts lost connections. */
+  async fetch(url: string, init: RequestInit): Promise<Response> {
+    const signal = init.signal ?? new AbortController().signal;
+    const before = this.#shown;
+    const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#look(url, init, before);
+    const found = asked.then((response) => shownIn(response, init));
+    this.#shown = found.then((shown) => shown ?? before).catch(() => before);
+    const shown = await within(found, signal);
+    const response = await asked;
+    if (shown === null) return response;
+    const events = (left: AbortSignal) => this.#events(response, shown, AbortSignal.any([signal, left]));
+    return new Response(bodyOf(events), response);
+  }
+
+  /** The request names the answer, so a late stop does not end the next answer. */
+  async stop(): Promise<void> {
+    await this.#stop(await this.#shown);
+  }
+
+  async clear(): Promise<void> {
+    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, messagesParameter);
+    if (!response.ok)
+      throw new Error(`The chat was not cleared: ${response.status} ${await response.text()}`);
+  }
+
+  async #stop(shown: Shown | null): Promise<void> {
+    const response = await this.#sendAgain(shown, { method: "DELETE" });
+    if (!response.ok)
+      throw new Error(`The answer was not stopped: ${response.status} ${await response.text()}`);
+  }
+
+  /** Sends a question. It replaces an answer that this page has not shown to its end. */
+  async #ask(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
+    const shown = await before;
+    // If this fails, the server refuses the question.
+    if (shown?.isComplete === false) await this.#stop(shown).catch(() => {});
+    init.signal?.throwIfAborted();
+    return this.#send(withQuery(withQuery(url, this.#loaded), shown === null ? "" : placeQuery(shown)), init);
+  }
+
+  /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
+  async #look(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
+    const shown = await before;
+    if (shown?.isComplete === true) return this.#send(url, init);
+    const query = shown === null ? this.#loaded : placeQuery(shown).replace(/\d+$/, "0");
+    return this.#send(withQuery(url, query), init);
+  }
+
+  /** Whole events up to the answer's end, over as many connections as needed. */
+  async *#events(
+    first: Response,
+    shown: Shown,
+    signal: AbortSignal,
+  ): AsyncGenerator<string, void, undefined> {
+    for (let response: Response | null = first, attempt = 1; ; response = null, attempt += 1) {
+      const { place } = shown;
+      let failure: unknown;
+      try {
+        response ??= await within(this.#sendAgain(shown, { method: "GET", signal }), signal);
+        if (response.status === 200) yield* eventsOf(response, shown, signal);
+      } catch (error) {
+        failure = error;
+      }
+      if (shown.isComplete) break;
+      signal.throwIfAborted();
+      if (response !== null && isFinal(response.status))
+        throw new Error(
+          `The rest of the answer is not available: ${response.status} ${await response.text()}`,
+        );
+      if (shown.place !== place) attempt = 0;
+      // At a `TypeError` with the word "network", the AI SDK resumes when the page becomes visible again.
+      if (attempt === attemptsMax)
+        throw new TypeError("The network has lost the answer.", { cause: failure });
+      await pause(backoffMs(attempt), signal);
+    }
+  }
+
+  /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
+  async #sendAgain(shown: Shown | null, init: RequestInit, query = placeQuery(shown)): Promise<Response> {
+    const { headers: given, credentials: mode } = this.#options;
+    const credentials = await (typeof mode === "function" ? mode() : mode);
+    const headers = new Headers(shown?.request.headers);
+    const fresh = typeof given === "function" ? given() : shown === null ? given : undefined;
+    for (const [name, value] of new Headers(await fresh)) headers.set(name, value);
+    const url = withQuery(this.#options.api, query);
+    return this.#send(url, { ...(credentials && { credentials }), ...shown?.request, headers, ...init });
+  }
+
+  /** The caller's signal ends a request only after the headers have come, because a stop needs the answer's id from them. */
+  async #send(url: string, init: RequestInit): Promise<Response> {
+    const { fetch: send = fetch } = this.#options;
+    const ended = new AbortController();
+    const timer = setTimeout(() => ended.abort(new TypeError("The network does not answer.")), stallMs);
+    try {
+      const response = await send(url, { ...init, signal: ended.signal });
+      if (init.signal) whenAborted(init.signal, () => ended.abort());
+      return response;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+const placeQuery = (shown: Shown | null): string => `${placeParameter}=${shown?.place ?? "newest"}`;
+const withQuery = (url: string, query: string): string =>
+  query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
+
+function shownIn(response: Response, init: RequestInit): Shown | null {
+  const request = { ...init, body: null, signal: null };
+  const place = response.headers.get(answerHeader);
+  return place === null ? null : { place, isComplete: false, request };
+}
+
+/** Whether another attempt would get the same status. 204 means that the answer was deleted. */
+const isFinal = (status: number): boolean => status > 200 && status < 500 && status !== 408 && status !== 429;
+
+/** The whole events of one connection. It notes in `shown` how far they reach. */
+async function* eventsOf(
+  { body }: Response,
+  shown: Shown,
+  signal: AbortSignal,
+): AsyncGenerator<string, void, undefined> {
+  const stalled = new AbortController();
+  const watch = () => setTimeout(() => stalled.abort(), stallMs);
+  let timer = watch();
+  let rest = "";
+  try {
+    for await (const piece of piecesOf(body, AbortSignal.any([signal, stalled.signal]))) {
+      clearTimeout(timer);
+      const events = (rest + piece).split("\n\n");
+      rest = events.pop() ?? "";
+      for (const event of events) {
+        const [first = ""] = event.split("\n", 1);
+        if (first.startsWith("id: ")) shown.place = first.slice(4);
+        if (first === lastLine) shown.isComplete = true;
+        yield `${event}\n\n`;
+      }
+      timer = watch();
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,154 @@
+import { BackupError, framesOf } from "../core/backup/frames.ts";
+import { continues, decodePart, type Part, type Position, type WholeGroup } from "../core/backup/parts.ts";
+import { groupIdAt } from "../core/log/slot.ts";
+import type { Connection } from "./connection.ts";
+import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
+import { failureIn, unreachable } from "./failure.ts";
+import { backoffMs, pause } from "./pause.ts";
+
+/** How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and then for silent nodes. */
+const silenceMs = { backup: 30_000, salvage: 60_000 };
+/** The most attempts in a row that bring nothing. */
+const attemptsMax = 10;
+
+/** Where a backup is written. */
+export interface Destination {
+  /** How far the backup is written. The download moves it. */
+  readonly position: Position;
+  /** Adds the next part. `payload` is the payload of its frame. */
+  append(payload: Uint8Array): Promise<void>;
+}
+
+/** What to download, and who follows the progress. */
+interface DownloadOptions {
+  /** Read groups without a leader too, from a surviving node. */
+  readonly salvage?: boolean;
+  /** `done` of about `total` entries are downloaded. Groups that have not begun are not counted. */
+  onProgress?(done: number, total: number): void;
+  /** Called when the answer broke off, before the cluster is asked again. */
+  onLost?(error: unknown): Promise<void>;
+}
+
+interface Received {
+  readonly payload: Uint8Array;
+  readonly part: Part;
+  /** About how many entries the group has. */
+  readonly total: number;
+}
+
+/**
+ * Downloads a backup to its end, one group after the other, even if connections are lost. Throws
+ * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
+ */
+export async function download(
+  connection: Connection,
+  destination: Destination,
+  options: DownloadOptions = {},
+): Promise<readonly WholeGroup[]> {
+  while (!destination.position.isWhole) await downloadGroup(connection, destination, options);
+  return destination.position.groups;
+}
+
+async function downloadGroup(
+  connection: Connection,
+  destination: Destination,
+  options: DownloadOptions,
+): Promise<void> {
+  const { position } = destination;
+  const before = position.groups.reduce((sum, { end }) => sum + end.index, 0);
+  for (let attempt = 1; ; attempt += 1) {
+    const { after } = position;
+    let lost: unknown;
+    const onLost = (error: unknown): void => {
+      lost = error;
+    };
+    const parts = received(answered(connection, position, options), position, attempt > 1, onLost);
+    for await (const { payload, part, total } of parts) {
+      await destination.append(payload);
+      position.pass(part);
+      if (part.kind === "end") return;
+      options.onProgress?.(before + position.after, before + Math.max(total, position.after));
+    }
+    if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
+    if (position.after > after) attempt = 0;
+    else if (attempt < attemptsMax) await pause(backoffMs(attempt));
+    else if (lost instanceof TimberlineError) throw lost;
+    else throw new BackupError("cut", "The backup makes no progress. Try again later.");
+  }
+}
+
+/**
+ * The next parts, until the answer ends or breaks off. Throws only if it makes no sense to ask again. `isKnown`: the cluster has
+ * answered an earlier attempt.
+ */
+async function* received(
+  parts: AsyncIterable<Received>,
+  position: Position,
+  isKnown: boolean,
+  onLost: (error: unknown) => void,
+): AsyncGenerator<Received, void, undefined> {
+  try {
+    for await (const next of parts) {
+      const { part } = next;
+      if (part.kind === "head" && position.head !== null && continues(part, position.head)) continue;
+      if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
+        throw beganAsAnother();
+      yield next;
+    }
+  } catch (error) {
+    // The cluster was asked to continue beyond its end.
+    const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
+    if (isBeyond || isProblem(error, "group-not-found")) throw beganAsAnother();
+    const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
+    // An address that has never answered may be wrong.
+    const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
+    if (isWrongAddress || isRefusal(error) || isFinal) throw error;
+    onLost(error);
+  }
+}
+
+const beganAsAnother = (): BackupError =>
+  new BackupError("other", "The existing data belongs to another backup.");
+
+/** Whether the cluster has answered that it can't serve this now. */
+const isTemporary = (error: unknown): boolean =>
+  error instanceof TimberlineError &&
+  (error.problem.status >= 500 || error.problem.status === 429) &&
+  error.problem.kind !== "unexpected-answer";
+
+/** The parts of one answer. */
+async function* answered(
+  connection: Connection,
+  { after, slot }: Position,
+  { salvage = false }: DownloadOptions,
+): AsyncGenerator<Received, void, undefined> {
+  const lost = new AbortController();
+  const listen = () => setTimeout(() => lost.abort(), salvage ? silenceMs.salvage : silenceMs.backup);
+  const path = "cluster/backup";
+  const call = {
+    path,
+    query: { after, group: slot === 0 ? undefined : groupIdAt(slot), salvage: salvage ? "true" : undefined },
+  };
+  const request = connection.requestOf(call, await connection.token());
+  let timer = listen();
+  try {
+    const answer = await connection.send(call, request, lost.signal).catch((error: unknown) => {
+      throw unreachable(connection.url(path), error);
+    });
+    const { ok, status, headers, body } = answer;
+    const isPage = headers.get("Content-Type")?.startsWith("text/");
+    if (!ok || isPage || body === null)
+      throw failureIn({ ok, status, headers, text: await answer.text() }, path).error;
+    const total = Number(headers.get("Timberline-Index"));
+    let isFirst = true;
+    for await (const payload of framesOf(body)) {
+      clearTimeout(timer);
+      yield { payload, part: decodePart(payload, isFirst), total };
+      isFirst = false;
+      timer = listen();
+    }
+  } finally {
+    clearTimeout(timer);
+    lost.abort();
+  }
+}

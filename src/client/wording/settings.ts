@@ -1,0 +1,153 @@
+import type { JWTPayload } from "jose";
+import { decodeJwt } from "jose/jwt/decode";
+import type { Limits, Tenant } from "../cluster.ts";
+import type { Region } from "../cluster-status.ts";
+import type { ConsumerState } from "../consumer.ts";
+import { camelCased } from "../errors.ts";
+import type { ArchiveRule, Retention } from "../log-description.ts";
+import { count, exactSpan, size, span, time } from "./text.ts";
+
+/** Which records a log keeps: `36 hours, 1,000 records`. */
+export function retentionText({ ageMs, bytes, records }: Retention): string {
+  const bounds = [
+    ageMs !== null && exactSpan(ageMs),
+    bytes !== null && size(bytes),
+    records !== null && count(records, "record"),
+  ];
+  return bounds.filter(Boolean).join(", ") || "all records";
+}
+
+/** Which records of a log move to the archive; null: the cluster's default applies. */
+export function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
+  const bounds = [
+    afterAgeMs !== null && `older than ${exactSpan(afterAgeMs)}`,
+    afterBytes !== null && `beyond the newest ${size(afterBytes)}`,
+  ];
+  return bounds.filter(Boolean).join(", or ") || null;
+}
+
+/** A warning for consumers whose next record is trimmed; null if there are none. */
+export function trimmedText(consumers: readonly ConsumerState[], earliest: number): string | null {
+  const names = consumers.filter(({ position }) => position < earliest).map(({ name }) => name);
+  if (names.length === 0) return null;
+  return `Records before ${earliest} are trimmed. These consumers can't go on until you move them there: ${names.join(", ")}.`;
+}
+
+/** What a signed token says (docs/reference/authorization.md). */
+export interface Permissions {
+  readonly actions: readonly string[];
+  readonly prefix: string;
+  /** ms since the epoch; null: never. */
+  readonly expiresAt: number | null;
+  readonly limits?: Partial<Limits>;
+}
+
+/**
+ * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if the token is genuine.
+ */
+export function signedPermissions(token: string): Permissions | null {
+  const { exp, actions, prefix, limits } = claimsOf(token);
+  if (!Array.isArray(actions) || typeof prefix !== "string") return null;
+  return {
+    actions,
+    prefix,
+    expiresAt: exp === undefined ? null : exp * 1_000,
+    ...(limits !== undefined && { limits: camelCased<object>(Object(limits)) }),
+  };
+}
+
+export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Permissions): string {
+  const logs = prefix === "" ? "all logs" : `logs whose names begin with "${prefix}"`;
+  const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
+  const limited = limitsText(limits);
+  return `Allows ${actions.join(", ") || "nothing"}, on ${logs}. ${limited && `Limits: ${limited}. `}${end}`;
+}
+
+function expiryText(at: number): string {
+  return `It ${at > Date.now() ? "expires" : "has expired:"} ${time(at)}.`;
+}
+
+function claimsOf(token: string): JWTPayload {
+  try {
+    return decodeJwt(token);
+  } catch {
+    return {};
+  }
+}
+
+const number = (value: number): string => value.toLocaleString("en");
+
+export const tenantName = ({ prefix }: Tenant): string => (prefix === "" ? "(all logs)" : prefix);
+
+/** The columns of a table of tenants: the title of each, and its text for a tenant. */
+export const tenantColumns: readonly (readonly [title: string, text: (tenant: Tenant) => string])[] = [
+  ["Logs", ({ logs, limits, complete }) => used(logs, limits.logs, number, complete)],
+  ["Stored", ({ bytes, limits, complete }) => used(bytes, limits.bytes, size, complete)],
+  ["Subscriptions", ({ subscriptions, limits }) => used(subscriptions, limits.subscriptions, number)],
+  [
+    "Appends a second",
+    ({ limits: { appendsPerSecond: max } }) => (max === null ? "unlimited" : `at most ${number(max)}`),
+  ],
+  ["Work", ({ activity }) => (activity === null ? "" : span(activity.workMs))],
+  ["Sockets", ({ activity }) => (activity === null ? "" : number(activity.sockets))],
+  ["Held back", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
+];
+
+function used(
+  value: number | null,
+  limit: number | null,
+  text: (value: number) => string,
+  isComplete = true,
+): string {
+  const own = value === null ? "unknown" : `${isComplete ? "" : "at least "}${text(value)}`;
+  return limit === null ? own : `${own} of ${text(limit)}`;
+}
+
+/** Limits in words, such as "100 appends a second, 5 logs". Empty if there are none. */
+export function limitsText({
+  appendsPerSecond = null,
+  bytes = null,
+  logs = null,
+  subscriptions = null,
+}: Partial<Limits>): string {
+  const texts = [
+    appendsPerSecond !== null && `${count(appendsPerSecond, "append")} a second`,
+    bytes !== null && size(bytes),
+    logs !== null && count(logs, "log"),
+    subscriptions !== null && count(subscriptions, "subscription"),
+  ];
+  return texts.filter(Boolean).join(", ");
+}
+
+/** Where nodes can live, and the places as people call them. The best connected ones come first. */
+export const places: Readonly<Record<Region, string>> = {
+  wnam: "western North America",
+  enam: "eastern North America",
+  weur: "western Europe",
+  eeur: "eastern Europe",
+  apac: "Asia and the Pacific",
+  "apac-ne": "north-eastern Asia",
+  "apac-se": "south-eastern Asia",
+  sam: "South America",
+  oc: "Oceania",
+  afr: "Africa",
+  me: "the Middle East",
+};
+
+/**
+ * Regions without Durable Objects, and where their nodes start instead.
+ * Source: https://developers.cloudflare.com/durable-objects/reference/data-location/ (2026-12-25).
+ */
+export const elsewhere: Readonly<Partial<Record<string, string>>> = {
+  sam: "enam",
+  afr: "a nearby region",
+  me: "a nearby region",
+};
+
+/** A warning if nodes of these regions live elsewhere; else null. */
+export function misplacedText(regions: readonly string[]): string | null {
+  const sentences = [...new Set(regions)]
+    .filter((region) => region in elsewhere)
+    .map((region) => `Cloudflare has no objects in ${region}: such a node starts in ${elsewhere[region]}.`);
+  return sentences.length === 0 ? null : `${sentences.join(" ")} Nodes in one region may fail together.`;
+}

@@ -1,0 +1,54 @@
+import type { GroupOverload, GroupSplit, GroupSummary } from "../cluster-status.ts";
+import { span } from "./text.ts";
+
+/** How long each step may take before the split counts as stuck, ms. */
+const stepMsMax = { copying: 3_600_000, founding: 60_000, clearing: 3_600_000 } as const;
+
+/** What a split does, for somebody who is about to ask for one. */
+export const splitExplanation =
+  "About half of its logs move to a new group, with a leader and nodes of its own. Requests go on meanwhile. Groups never join again.";
+
+/** How far the splits of these groups are, in one sentence for each group that takes part in one. */
+export function progressIn(groups: readonly GroupSummary[]): readonly string[] {
+  return groups.flatMap(({ id, split }) => (split === undefined ? [] : progressText(id, split)));
+}
+
+function progressText(id: string, split: GroupSplit): string {
+  const { into, step } = split;
+  const doing = {
+    copying: `step 1 of 3: the nodes of the new group ${into} copy its logs`,
+    founding: `step 2 of 3: the logs have moved, and the nodes of group ${into} start`,
+    clearing: "step 3 of 3: it deletes its copies of the other group's logs",
+  }[step];
+  return `Group ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
+}
+
+function waitsText({ into, waitsFor }: GroupSplit): string {
+  if (waitsFor.length === 0) return "";
+  const names = new Intl.ListFormat("en").format(waitsFor.map(({ id, region }) => `${id} (${region})`));
+  return ` It waits for ${waitsFor.length === 1 ? "node" : "nodes"} ${names} of group ${into}.`;
+}
+
+/** What to do about a split whose step takes too long; null: it does not. */
+export function stuckText(split: GroupSplit): string | null {
+  const { into, step, stepMs, waitsFor } = split;
+  if (stepMs <= stepMsMax[step]) return null;
+  const todo = {
+    copying: "If it does not end, give it up: `timberline groups cancel`.",
+    founding: `Until it ends, the old group frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --group ${into}\`.`,
+    clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
+  }[step];
+  return `It serves, but the split into group ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
+}
+
+/** Why a group over a mark does not split, and what to do. */
+export function overloadText({ mark, reason }: GroupOverload): string {
+  const over = mark === "load" ? "it takes too many writes" : "half of its storage is used";
+  if (reason === "groups-max")
+    return `It serves, but ${over}, and it is too small to split again. Put new logs into the cluster of another Worker.`;
+  const todo =
+    mark === "load"
+      ? "one busy log, or a few, take most of the writes. Send larger batches, or spread the records over more logs."
+      : "one large log, or a few, have most of the records. Trim them, or archive their old records.";
+  return `It serves, but ${over}, and a split would not help: ${todo}`;
+}

@@ -1,0 +1,304 @@
+import { decodeLogEntry } from "../log/entry-codec.ts";
+import {
+  CodecError,
+  fromEntry,
+  pack,
+  toEntry,
+  toList,
+  toNatural,
+  toRaftIndex,
+  toText,
+  unpack,
+} from "../log/packed.ts";
+import { clusterNameOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
+import type { LogEntry, LogId } from "../log/types.ts";
+import { isIntact } from "../raft/messages.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
+import { BackupError, frame, framesOf } from "./frames.ts";
+
+/** The version of the file's form. Raise it when an older reader can't read the file any more. */
+const backupVersion = 1;
+const mark = "timberline-backup";
+
+/**
+ * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). They come in the order of their
+ * slots. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
+ * range of slots. Only logs in that range count: a split leaves rows of the other half in both groups. Each part is one frame.
+ * Indexes, and so the ids of logs, count in each group alone.
+ */
+export type Part = Head | Rows | Archived | Loss | End;
+
+export interface Head {
+  readonly kind: "head";
+  /** The name of the group. The first group has the name of its cluster. */
+  readonly cluster: string;
+  /**
+   * When the group was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the group
+   * was too full to store this time.
+   */
+  readonly since: number;
+  /** Set in a salvage. */
+  readonly salvagedFrom?: SalvagedFrom;
+}
+
+/** Who gave the rows of a salvaged group: its members under a leader, no node at all, or one node whose log ended in `lastTerm`. */
+export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
+
+const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
+  typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
+
+/** Whether an answer with this head can continue the parts after an earlier head. */
+export const continues = (head: Head, earlier: Head): boolean =>
+  head.cluster === earlier.cluster &&
+  head.since === earlier.since &&
+  String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
+
+/** All live rows in (after, upTo], and maybe some rows that later rows replace. */
+interface Rows {
+  readonly kind: "rows";
+  readonly after: Index;
+  readonly upTo: Index;
+  readonly entries: readonly Entry[];
+}
+
+/** Batches of one log that are in its archive. The row of their volume comes after them. */
+interface Archived {
+  readonly kind: "archived";
+  readonly entries: readonly Entry[];
+}
+
+const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-node"] as const;
+
+/**
+ * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is known.
+ * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new group that begins at the slot `at`.
+ * `silent-node`: the node with the number `at`.
+ */
+export interface Loss {
+  readonly kind: "loss";
+  readonly cause: (typeof lossCauses)[number];
+  readonly at: number;
+  readonly log: string | null;
+}
+
+/** The end of a group. Its rows are the group as of `index`. `at` is the time of that state, ms since the epoch. */
+export interface End {
+  readonly kind: "end";
+  readonly index: Index;
+  readonly at: number;
+  readonly slots: Slots;
+}
+
+/** The two ends of a group that a backup has in full. */
+export interface WholeGroup {
+  readonly head: Head;
+  readonly end: End;
+}
+
+/** Encodes a part, for `partsOf` to read. */
+export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
+  return frame(pack(fieldsOf(part)));
+}
+
+function fieldsOf(part: Part): readonly unknown[] {
+  switch (part.kind) {
+    case "head":
+      return [mark, backupVersion, part.cluster, part.since, ...fieldsOfSource(part)];
+    case "rows":
+      return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
+    case "archived":
+      return ["archived", part.entries.map(fromEntry)];
+    case "loss":
+      return ["loss", part.cause, part.at, part.log];
+    case "end":
+      return ["end", part.index, part.at, part.slots.from, part.slots.until];
+  }
+}
+
+/** How far a backup is written or read. */
+export class Position {
+  /** The groups that have ended. */
+  readonly groups: WholeGroup[] = [];
+  /** The head of the present group. Null: that head comes next. */
+  head: Head | null = null;
+  /** Where the rows of the present group end. Null: it has none yet. */
+  upTo: Index | null = null;
+  readonly #earlier: readonly WholeGroup[] | null;
+
+  /** `earlier` has the groups of the backup that this one continues. Null: it may continue any backup. */
+  constructor(earlier: readonly WholeGroup[] | null = []) {
+    this.#earlier = earlier;
+  }
+
+  /** The first slot of the present group. */
+  get slot(): number {
+    return this.groups.at(-1)?.end.slots.until ?? 0;
+  }
+
+  /** This backup, or the earlier one, has all rows of the present group up to this index. */
+  get after(): Index {
+    return this.upTo ?? this.#earlierGroup?.end.index ?? toIndex(0);
+  }
+
+  /** The present group in the earlier backup. A group that has split off since is not there, and begins with its first row. */
+  get #earlierGroup(): WholeGroup | undefined {
+    return this.#earlier?.find(({ end }) => end.slots.from === this.slot);
+  }
+
+  get isEmpty(): boolean {
+    return this.head === null && this.groups.length === 0;
+  }
+
+  get isWhole(): boolean {
+    return this.slot === SLOTS;
+  }
+
+  /** Whether a part can come next. */
+  isNext(part: Part): boolean {
+    if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextGroup(part);
+    if (part.kind !== "rows" && part.kind !== "end") return part.kind !== "head";
+    if (part.kind === "end" && part.slots.from !== this.slot) return false;
+    const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
+    return mayBeginAnywhere || this.after === (part.kind === "rows" ? part.after : part.index);
+  }
+
+  #isNextGroup(head: Head): boolean {
+    const { cluster } = this.groups[0]?.head ?? head;
+    return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot);
+  }
+
+  /** Whether this head continues the present group of the earlier backup, if that has the group. */
+  continuesEarlier(head: Head): boolean {
+    const earlier = this.#earlierGroup;
+    return earlier === undefined || continues(head, earlier.head);
+  }
+
+  /** Goes past the next part. */
+  pass(part: Part): void {
+    if (part.kind === "head") this.head = part;
+    if (part.kind === "rows") this.upTo = part.upTo;
+    if (part.kind !== "end" || this.head === null) return;
+    this.groups.push({ head: this.head, end: part });
+    this.head = null;
+    this.upTo = null;
+  }
+}
+
+/** The parts of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
+export async function* partsOf(
+  chunks: AsyncIterable<Uint8Array>,
+  position = new Position(),
+): AsyncGenerator<Part> {
+  for await (const payload of framesOf(chunks)) {
+    const part = decodePart(payload, position.isEmpty);
+    if (!position.isNext(part)) throw misplaced(part, position);
+    position.pass(part);
+    yield part;
+  }
+  if (!position.isWhole) throw new BackupError("cut", "Its end is missing.");
+}
+
+/** The error for a part that can't come next. */
+function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): BackupError {
+  if (part.kind === "head" && head === null && !isWhole)
+    return new BackupError("damaged", "It lacks a group, or has one of another cluster.");
+  const isStart = part.kind === "rows" || (part.kind === "end" && part.slots.from === slot);
+  if (head === null || upTo !== null || !isStart)
+    return new BackupError("damaged", "Its parts are not in their order.");
+  const from = part.kind === "rows" ? ` that ends at the index ${part.after}` : "";
+  return new BackupError(
+    "other",
+    after === 0
+      ? `It continues a backup${from}: name that backup first.`
+      : `It continues a backup${from}, but the previous file ends at ${after}.`,
+  );
+}
+
+/** Decodes a part. The first part must be a head. Throws `BackupError`. */
+export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
+  try {
+    const [kind, ...fields] = unpack(payload);
+    if (isFirst && kind !== mark) throw new CodecError("the head is missing");
+    switch (kind) {
+      case mark:
+        return toHead(fields);
+      case "rows":
+        return toRows(fields);
+      case "archived":
+        return { kind, entries: toList(fields[0]).map(toIntact) };
+      case "loss":
+        return toLoss(fields);
+      case "end":
+        return toEnd(fields);
+      default:
+        throw new CodecError("a part is of no known kind");
+    }
+  } catch (cause) {
+    if (!(cause instanceof CodecError)) throw cause;
+    const fault = isFirst ? "foreign" : "damaged";
+    throw new BackupError(fault, isFirst ? "It is not a backup." : "A part can't be read.", { cause });
+  }
+}
+
+function toHead([version, cluster, since, from, lastTerm]: readonly unknown[]): Head {
+  if (toNatural(version) > backupVersion)
+    throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
+  const head = { kind: "head", cluster: toText(cluster), since: toNatural(since) } as const;
+  if (from === undefined) return head;
+  if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
+  return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };
+}
+
+function toLoss([named, at, log]: readonly unknown[]): Loss {
+  const cause = lossCauses.find((one) => one === named);
+  if (cause === undefined) throw new CodecError("a loss has no known cause");
+  return { kind: "loss", cause, at: toNatural(at), log: log === null ? null : toText(log) };
+}
+
+function toRows([after, upTo, rows]: readonly unknown[]): Rows {
+  const entries = toList(rows).map(toIntact);
+  let last = toNatural(after);
+  for (const entry of entries) {
+    if (entry.index <= last) throw new CodecError(`row ${entry.index} is not in its place`);
+    last = entry.index;
+  }
+  if (last > toNatural(upTo)) throw new CodecError("a part has more rows than it says");
+  return { kind: "rows", after: toRaftIndex(after), upTo: toRaftIndex(upTo), entries };
+}
+
+function toIntact(row: unknown): Entry {
+  const entry = toEntry(row);
+  if (!isIntact(entry)) throw new CodecError(`row ${entry.index} is damaged`);
+  return entry;
+}
+
+function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
+  const slots = { from: toNatural(fromSlot), until: toNatural(untilSlot) };
+  if (slots.from >= slots.until || slots.until > SLOTS) throw new CodecError("the slots are not a range");
+  return { kind: "end", index: toRaftIndex(index), at: toNatural(at), slots };
+}
+
+/** A row that belongs to a log. */
+export interface LogRow {
+  readonly index: Index;
+  readonly log: LogId;
+  readonly entry: LogEntry;
+}
+
+/** The rows of a part that belong to logs. Throws `BackupError`. */
+export function logRowsOf(part: Part): readonly LogRow[] {
+  if (part.kind !== "rows" && part.kind !== "archived") return [];
+  return part.entries.filter(({ kind }) => kind === "command").map(toLogRow);
+}
+
+function toLogRow({ index, data }: Entry): LogRow {
+  try {
+    const entry = decodeLogEntry(data);
+    return { index, log: entry.kind === "create" ? index : entry.log, entry };
+  } catch (cause) {
+    if (!(cause instanceof CodecError)) throw cause;
+    throw new BackupError("newer", "It has entries of a newer version of Timberline: use that one.", {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,112 @@
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useEffect, useState } from "preact/hooks";
+import type { ClusterStatus } from "../client/cluster-status.ts";
+import { groupsIn, healthOf, lacksMajority } from "../client/wording/health.ts";
+import { type Asked, useAnswer, usePace } from "./hooks.ts";
+import { useSession } from "./session.ts";
+import { clockOf } from "./widgets.tsx";
+
+/** How long a node may take to say how it is, ms. A slower node counts as silent. */
+export const nodeMs = 3_000;
+/** A status counts as old if the next status is overdue by this time, ms. */
+const lateMs = 5_000;
+
+/**
+ * What is known about the cluster, and whether that is still current. Every part of the page uses this to show the cluster's
+ * health, or that something is live.
+ */
+interface ClusterNow extends Asked<ClusterStatus> {
+  /** `value` is what the nodes say now. False: it is old, or there is none. */
+  readonly isCurrent: boolean;
+  /** No leader confirms what a node has, in at least one group, so there may be newer records. False if that is not known. */
+  readonly isLeaderless: boolean;
+  /** The id of the group whose nodes the views show. */
+  readonly group: string;
+  readonly chooseGroup: (id: string) => void;
+}
+
+const Now = createContext<ClusterNow | null>(null);
+
+export function useClusterNow(): ClusterNow {
+  const now = useContext(Now);
+  if (now === null) throw new Error("Nothing above this component watches the cluster.");
+  return now;
+}
+
+interface WatchProps {
+  /** How often the nodes are asked, ms. Asking wakes no node. */
+  readonly everyMs: number;
+  readonly children: ComponentChildren;
+}
+
+/** Watches the cluster for its children. */
+export function ClusterWatch({ everyMs, children }: WatchProps) {
+  const { client, silentSince } = useSession();
+  const asked = useAnswer(
+    (signal) => client.cluster().status({ timeoutMs: nodeMs, signal }),
+    client,
+    everyMs,
+  );
+  const { value: status, error } = asked;
+  const [isOld, setOld] = useState(false);
+  const [group, chooseGroup] = useState("0");
+  const paceMs = usePace(everyMs);
+  useEffect(() => {
+    setOld(false);
+    const timer = setTimeout(() => setOld(true), paceMs + lateMs);
+    return () => clearTimeout(timer);
+  }, [status, paceMs]);
+  const isCurrent = status !== undefined && error === undefined && silentSince === null && !isOld;
+  const isLeaderless =
+    isCurrent && (groupsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
+  return (
+    <Now.Provider value={{ ...asked, isCurrent, isLeaderless, group, chooseGroup }}>{children}</Now.Provider>
+  );
+}
+
+/** Chooses the group whose nodes the views show, if the cluster has several. */
+export function GroupChoice() {
+  const { value: status, group, chooseGroup } = useClusterNow();
+  if (status?.groups === undefined) return null;
+  return (
+    <select
+      aria-label="Group"
+      value={group}
+      onChange={({ currentTarget }) => chooseGroup(currentTarget.value)}
+    >
+      {status.groups.map(({ id }) => (
+        <option key={id} value={id}>
+          Group {id}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+interface VerdictProps {
+  /** Elections of the last minute in the chosen group, if the view counts them. With this, the verdict is shown even if all is well. */
+  readonly elections?: number;
+}
+
+/** How the cluster is, and what to do. It says nothing that may no longer be true. */
+export function Verdict({ elections }: VerdictProps) {
+  const { silentSince } = useSession();
+  const { value: status, isCurrent, isLeaderless, group } = useClusterNow();
+  if (silentSince !== null)
+    return (
+      <p role="alert" class="notice bad">
+        The API has not answered since {clockOf(silentSince)}. What you see is older.
+      </p>
+    );
+  if (!isCurrent || status === undefined) return null;
+  const { level, text } = healthOf(status.groups ? { ...status, group } : status, elections);
+  if (elections === undefined && level !== "down") return null;
+  const parts = text.split("`");
+  return (
+    <p role="status" class={`notice ${{ well: "", warning: "warning", down: "bad" }[level]}`}>
+      {parts.map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+      {elections === undefined && isLeaderless && " What you see here may not be the newest."}{" "}
+      {level !== "well" && <a href="#/incidents">What to do</a>}
+    </p>
+  );
+}

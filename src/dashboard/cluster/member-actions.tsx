@@ -1,0 +1,113 @@
+import type { MembersChange } from "../../client/cluster.ts";
+import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
+import { toleranceText } from "../../client/wording/health.ts";
+import { elsewhere, places } from "../../client/wording/settings.ts";
+import { count } from "../../client/wording/text.ts";
+import { useClusterNow } from "../cluster-now.tsx";
+import { useSession } from "../session.ts";
+import { ChangeButton, type Fields, Menu } from "../widgets.tsx";
+
+interface ChangeProps {
+  readonly status: ClusterStatus;
+}
+
+/** What can be done to a node. */
+export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
+  const { id, region, state, role, part } = member;
+  const { client, allows } = useSession();
+  const { again } = useClusterNow();
+  const change = useChange(status);
+  const isChanging = status.configuration?.state !== "stable";
+  const others = status.members.filter((other) => other !== member);
+  const makeLeader = {
+    name: "Make leader",
+    says: `Node ${id} (${region}) becomes the leader. Nothing is lost; appends wait for a moment.`,
+    isDisabled: state !== "started" || role === "leader" || part !== "voter",
+    run: () => client.cluster().transfer(id, { group: status.group }),
+  };
+  const replace = {
+    name: "Replace",
+    says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is given up for good. The cluster serves meanwhile.`,
+    fields: <RegionField others={others} proposed={region} />,
+    isDisabled: isChanging,
+    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }], remove: [id] }),
+  };
+  const remove = {
+    name: "Remove",
+    says: `Node ${id} (${region}) leaves for good. ${part === "learner" ? "It does not count yet." : toleranceWith(others)}`,
+    isFinal: true,
+    // A change that is stuck ends when its new nodes are removed.
+    isDisabled: (isChanging && part !== "learner") || status.members.length === 1,
+    run: () => change({ remove: [id] }),
+  };
+  return allows("admin") ? (
+    <Menu of={`node ${id}`} changes={[makeLeader, replace, remove]} onDone={again} />
+  ) : null;
+}
+
+/** Adds a node. */
+export function AddMember({ status }: ChangeProps) {
+  const { again } = useClusterNow();
+  const change = useChange(status);
+  const add = {
+    name: "Add a node",
+    says: `A new node receives the log, and counts once it has all of it. ${toleranceWith(status.members, 1)}`,
+    fields: <RegionField others={status.members} />,
+    isDisabled: status.configuration?.state !== "stable",
+    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }] }),
+  };
+  return useSession().allows("admin") ? <ChangeButton change={add} onDone={again} /> : null;
+}
+
+/** Changes the members, but only if the configuration is still the one that the person has seen. */
+function useChange({ configuration, group }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
+  const cluster = useSession().client.cluster();
+  const expected = configuration === null ? {} : { expectedIndex: configuration.index };
+  return (change) => cluster.changeMembers({ ...change, ...expected }, { group });
+}
+
+function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
+  return `Then there are ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
+}
+
+/** The regions that a new node may have, by the cluster's jurisdiction. */
+const regionsWithin: Readonly<Record<"eu" | "us" | "none", readonly Region[]>> = {
+  eu: ["weur", "eeur"],
+  us: ["wnam", "enam"],
+  none: Object.keys(places) as Region[],
+};
+
+interface RegionFieldProps {
+  /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
+  readonly others: readonly ClusterMember[];
+  readonly proposed?: string;
+}
+
+function RegionField({ others, proposed }: RegionFieldProps) {
+  const regions = regionsWithin[useClusterNow().value?.jurisdiction ?? "none"];
+  const used = others.map(({ region }) => elsewhere[region] ?? region);
+  const usable = regions.filter((region) => !(region in elsewhere));
+  const groups = {
+    "Without a node": usable.filter((region) => !used.includes(region)),
+    "With a node: both may fail together": usable.filter((region) => used.includes(region)),
+    "No objects there: it starts elsewhere": regions.filter((region) => region in elsewhere),
+  };
+  return (
+    <label>
+      Where the new node lives
+      <select name="region">
+        {Object.entries(groups)
+          .filter(([, members]) => members.length > 0)
+          .map(([group, members]) => (
+            <optgroup key={group} label={group}>
+              {members.map((region) => (
+                <option key={region} value={region} selected={region === proposed}>
+                  {places[region]} ({region})
+                </option>
+              ))}
+            </optgroup>
+          ))}
+      </select>
+    </label>
+  );
+}

@@ -1,0 +1,128 @@
+import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
+import { storageShare } from "../../client/wording/health.ts";
+import { places } from "../../client/wording/settings.ts";
+import { size } from "../../client/wording/text.ts";
+import type { Look } from "../hooks.ts";
+import { type Column, Table } from "../widgets.tsx";
+import { MemberActions } from "./member-actions.tsx";
+
+interface MembersProps {
+  readonly status: ClusterStatus;
+  readonly paces: readonly Paces[];
+}
+
+/** The table of the nodes. */
+export function Members({ status, paces }: MembersProps) {
+  const paceMax = Math.max(1, ...paces.flatMap((pace) => [...pace.values()]));
+  const paceOf = ({ id }: ClusterMember) => (
+    <>
+      <Sparkline values={paces.map((pace) => pace.get(id) ?? null)} max={paceMax} />{" "}
+      <span class="pace">{paces.at(-1)?.get(id)?.toFixed()}</span>
+    </>
+  );
+  const columns: readonly Column<ClusterMember>[] = [
+    { title: "Node", isHeader: true, cell: ({ id }) => id },
+    { title: "Region", class: "head", cell: regionOf },
+    { title: "Role", cell: roleOf },
+    { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
+    { title: "Round trip", class: "number", cell: roundTripOf },
+    { title: "Behind", class: "number", cell: lagOf, unit: () => "behind" },
+    { title: "Entries a second", class: "number minor", cell: paceOf },
+    { title: "Storage", class: "number", cell: storageOf },
+    { class: "acts", cell: (member) => <MemberActions member={member} status={status} /> },
+  ];
+  return <Table columns={columns} rows={status.members} by="id" />;
+}
+
+const regionOf = ({ region }: ClusterMember) => (
+  <>
+    <span class="place">{places[region as Region]}</span> <span class="soft">{region}</span>
+  </>
+);
+
+const lagOf = ({ lag }: ClusterMember) =>
+  lag === 0 ? <span class="minor">0</span> : lag?.toLocaleString("en");
+
+/** How much storage a node uses, and what share of its limit that is. */
+function storageOf(member: ClusterMember): string | null {
+  const share = storageShare(member);
+  return share === null ? null : `${size(member.storageBytes ?? 0)} (${Math.round(share * 100)} %)`;
+}
+
+function roleOf({ role, part, state }: ClusterMember) {
+  if (state === "damaged") return null;
+  if (role === "leader") return <strong>leader</strong>;
+  return part === "learner" ? "learner" : role;
+}
+
+interface MemberState {
+  readonly level: "well" | "warning" | "bad";
+  readonly text: string;
+}
+
+/** A node's round trip to the leader; undefined: it is not known, or the node leads. */
+export function roundTripOf({ state, roundTripMs }: ClusterMember): string | undefined {
+  if (roundTripMs === undefined || state !== "started") return undefined;
+  return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
+}
+
+/** The state of a node in words. If several findings apply, it is the worst one. */
+export function stateOf(member: ClusterMember): MemberState {
+  const { state, part, asleep, corruptEntries = 0 } = member;
+  if (state === "unreachable") return { level: "bad", text: "does not answer" };
+  if (state === "absent") return { level: "bad", text: "has no storage" };
+  if (state === "damaged") return { level: "bad", text: "is damaged" };
+  if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
+  if (part === "learner") return { level: "warning", text: "receives the log" };
+  if (part === "outgoing") return { level: "warning", text: "is leaving" };
+  if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
+  return { level: "well", text: asleep === true ? "asleep" : "awake" };
+}
+
+/** Entries a second that each node wrote, by id, at one time. A node that did not answer is left out. */
+type Paces = ReadonlyMap<number, number>;
+
+/** How many samples are kept: about two minutes. */
+const pacesMax = 120;
+
+/** Adds how fast each node wrote between two polls. */
+export function withPaces(
+  paces: readonly Paces[],
+  before: Look<ClusterStatus>,
+  now: Look<ClusterStatus>,
+): readonly Paces[] {
+  const seconds = (now.at - before.at) / 1_000;
+  const earlier = new Map(before.value.members.map(({ id, lastIndex }) => [id, lastIndex]));
+  const known = now.value.members.flatMap(({ id, lastIndex: to }): [number, number][] => {
+    const from = earlier.get(id);
+    // An election may remove entries.
+    return from === undefined || to === undefined ? [] : [[id, Math.max(0, to - from) / seconds]];
+  });
+  return [...paces, new Map(known)].slice(-pacesMax);
+}
+
+interface SparklineProps {
+  /** The values from old to new; null: not known, so the line has a gap. */
+  readonly values: readonly (number | null)[];
+  /** The value at the top edge. */
+  readonly max: number;
+}
+
+const [width, height] = [64, 16];
+/** With fewer values than this, the left side is empty. */
+const valuesMin = 30;
+
+/** A small line without labels. The number beside it gives the value. */
+function Sparkline({ values, max }: SparklineProps) {
+  const apart = width / (Math.max(valuesMin, values.length) - 1);
+  const points = values.map((value, at) => {
+    if (value === null) return "";
+    const isFirst = (values[at - 1] ?? null) === null;
+    return `${isFirst ? "M" : "L"}${(width - (values.length - 1 - at) * apart).toFixed(1)} ${(height - 1 - (height - 2) * (value / max)).toFixed(1)}`;
+  });
+  return (
+    <svg class="sparkline" viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
+      <path d={points.join("")} />
+    </svg>
+  );
+}

@@ -1,0 +1,112 @@
+import type { Log } from "../../client/log.ts";
+import type { LogDescription, Retention } from "../../client/log-description.ts";
+import { timeUnits, unitOf } from "../../client/wording/text.ts";
+import { type Access, logAddress } from "../session.ts";
+import { type Change, Field, type Fields, limitField, limitIn } from "../widgets.tsx";
+
+/** What can be done to a whole log, as far as the token allows it. */
+export function changesOf(log: Log, description: LogDescription, { allows }: Access): readonly Change[] {
+  return [
+    ...(allows("append", log.name) ? [fence, close] : []),
+    ...(allows("admin", log.name) ? [fork, retain, publish, trim, remove] : []),
+  ].map((changeOf) => changeOf(log, description));
+}
+
+/** The attributes of a field for a place among the records of a log. */
+const placeField = (min: number, max: number) =>
+  ({ name: "place", type: "number", required: true, min, max }) as const;
+
+const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
+  name: "Fork",
+  says: "Makes a new log that begins with this log's records, without copying them. This log stays as it is.",
+  fields: (
+    <>
+      <Field label="Name of the new log" name="name" required />
+      <Field label="With the records before" {...placeField(earliest, tail)} defaultValue={tail} />
+    </>
+  ),
+  run: async ({ name = "", place }) => {
+    await log.fork(name.trim(), { until: Number(place) });
+    location.hash = logAddress(name.trim());
+  },
+});
+
+const fence = (log: Log, { fencingToken }: LogDescription): Change => ({
+  name: "Fence",
+  says: "From now on, only appends with this token, or with none, are accepted. A writer that has another token is refused.",
+  fields: <Field label="Fencing token; empty: none" name="token" defaultValue={fencingToken ?? ""} />,
+  run: ({ token }) => log.fence(token?.trim() || null, { expected: fencingToken }),
+});
+
+const retain = (log: Log, { retention }: LogDescription): Change => ({
+  name: "Limit what it keeps",
+  says: "The log drops its oldest records by itself once they exceed one of these limits. Dropped records can't be brought back.",
+  fields: <RetentionFields of={retention} />,
+  run: (fields) => log.create({ retention: retentionIn(fields) }),
+});
+
+const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
+  name: isPublic ? "Make private" : "Make public",
+  says: isPublic
+    ? "Within two seconds, reading this log needs a token again."
+    : "Everybody who knows its address can read this log's records and its snapshot, without a token.",
+  run: () => log.create({ public: !isPublic }),
+});
+
+const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({
+  name: "Trim",
+  says: "Drops the oldest records for good. The others keep their numbers.",
+  fields: <Field label="Drop all records before" {...placeField(earliest, tail)} defaultValue={earliest} />,
+  isFinal: true,
+  isDisabled: earliest === tail,
+  run: ({ place }) => log.trim(Number(place)),
+});
+
+const close = (log: Log, { closed }: LogDescription): Change => ({
+  // In a dialog, a button "Close" seems to close the dialog.
+  name: "Close the log",
+  says: "The log never takes records again, and its readers learn that it ends. Its records stay.",
+  isFinal: true,
+  isDisabled: closed,
+  run: () => log.close(),
+});
+
+const remove = (log: Log): Change => ({
+  name: "Delete",
+  says: `Deletes the log ${log.name} with all its records. They can't be brought back.`,
+  isFinal: true,
+  run: async () => {
+    await log.delete();
+    location.hash = "#/logs";
+  },
+});
+
+const mib = 2 ** 20;
+
+/** The limits of a log in a form. `retentionIn` reads them. */
+export function RetentionFields({ of: retention }: { readonly of?: Retention }) {
+  const { ageMs, records, bytes } = retention ?? {};
+  const [, unitMs] = unitOf(ageMs ?? 0);
+  return (
+    <fieldset class="retention">
+      <legend>How much the log keeps. An empty field sets no limit.</legend>
+      <Field label="Age" name="age" {...limitField(ageMs, unitMs)} />
+      <label>
+        Unit
+        <select name="unit">
+          {timeUnits.map(([name, length]) => (
+            <option key={name} value={length} selected={length === unitMs}>
+              {name}s
+            </option>
+          ))}
+        </select>
+      </label>
+      <Field label="Records" name="records" {...limitField(records)} />
+      <Field label="Size, MiB" name="size" {...limitField(bytes, mib)} />
+    </fieldset>
+  );
+}
+
+export function retentionIn({ age, unit, records, size }: Fields): Retention {
+  return { ageMs: limitIn(age, Number(unit)), records: limitIn(records), bytes: limitIn(size, mib) };
+}

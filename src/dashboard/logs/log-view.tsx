@@ -1,0 +1,186 @@
+import type { ComponentChildren } from "preact";
+import type { Log } from "../../client/log.ts";
+import type { LogDescription } from "../../client/log-description.ts";
+import type { Timberline } from "../../client/timberline.ts";
+import { retentionText } from "../../client/wording/settings.ts";
+import { exactSpan, size } from "../../client/wording/text.ts";
+import { type Asked, useAnswer } from "../hooks.ts";
+import { logAddress, useSession } from "../session.ts";
+import { Fact, Failure, Menu, Time } from "../widgets.tsx";
+import { AppendForm } from "./append-form.tsx";
+import { Consumers } from "./consumers.tsx";
+import { changesOf } from "./log-actions.tsx";
+import { RecordItem, shownOf } from "./record-item.tsx";
+import { RecordsPane, useRecords } from "./records-pane.tsx";
+
+/** How often the facts of the log are asked for, ms. */
+const everyMs = 2_000;
+
+/** One log. */
+export function LogView({ name }: { readonly name: string }) {
+  const log = useSession().client.log(name);
+  const asked = useAnswer((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
+  if (asked.value !== undefined) return <FoundLog {...asked} value={asked.value} />;
+  return (
+    <>
+      <Title name={name} />
+      <Failure of={asked.error} />
+    </>
+  );
+}
+
+function FoundLog({ value, error, again }: Asked<LogDescription> & { readonly value: LogDescription }) {
+  const session = useSession();
+  const log = session.client.log(value.name);
+  const reading = useRecords(log, value);
+  const { description } = reading;
+  return (
+    <>
+      <Title name={log.name}>
+        <Menu of={log.name} changes={changesOf(log, description, session)} onDone={again} />
+      </Title>
+      <Failure of={error} />
+      <Facts of={description} />
+      <RecordsPane {...reading} />
+      {!description.closed && session.allows("append", log.name) && <AppendForm log={log} />}
+      <SnapshotOf log={log} />
+      <Consumers log={log} description={value} />
+      <Forks of={value} />
+    </>
+  );
+}
+
+function Title({ name, children }: { readonly name: string; readonly children?: ComponentChildren }) {
+  return (
+    <div class="row title">
+      <h1 class="grow">
+        <a href="#/logs">Logs</a> / <LogName of={name} />
+      </h1>
+      {children}
+    </div>
+  );
+}
+
+function Facts({ of: log }: { readonly of: LogDescription }) {
+  return (
+    <dl class="facts card">
+      <Fact name="Records">{(log.tail - log.earliest).toLocaleString("en")}</Fact>
+      <Fact name="Next number">{log.tail.toLocaleString("en")}</Fact>
+      {log.earliest > 0 && <Fact name="Trimmed before">{log.earliest.toLocaleString("en")}</Fact>}
+      {log.archived > log.earliest && <Fact name="Archived before">{log.archived.toLocaleString("en")}</Fact>}
+      <Fact name="Size">{size(log.bytes)}</Fact>
+      <Fact name="Last change">
+        <Time at={log.timestamp} />
+      </Fact>
+      <Fact name="Keeps">{retentionText(log.retention)}</Fact>
+      {log.contentType && <Fact name="Type">{log.contentType}</Fact>}
+      {log.expiresAt && (
+        <Fact name="Is deleted">
+          <Time at={log.expiresAt} />
+        </Fact>
+      )}
+      {log.ttlS && <Fact name="Is deleted unused after">{exactSpan(log.ttlS * 1_000)}</Fact>}
+      {log.fencingToken !== null && <Fact name="Fencing token">{log.fencingToken}</Fact>}
+      {log.restored?.whole === false && <Fact name="Restored">not whole yet</Fact>}
+      {log.public && <Fact name="Public">everybody can read it</Fact>}
+      {log.closed && <Fact name="State">closed</Fact>}
+    </dl>
+  );
+}
+
+/** The log's snapshot; nothing if it has none. It may be large, so it is asked for only once. */
+function SnapshotOf({ log }: { readonly log: Log }) {
+  const { value, error } = useAnswer(async (signal) => {
+    const snapshot = await log.snapshot({ consistency: "local", signal });
+    return snapshot && shownOf({ ...snapshot, seq: snapshot.before, headers: {} });
+  }, log.name);
+  if (!value) return <Failure of={error} />;
+  return (
+    <section aria-labelledby="snapshot">
+      <h2 id="snapshot">Snapshot</h2>
+      <p class="soft">
+        The state before record {value.seq.toLocaleString("en")}, as it was when you opened this log.
+      </p>
+      <div class="box records single">
+        <ol>
+          <RecordItem record={value} isOpen={false} />
+        </ol>
+      </div>
+    </section>
+  );
+}
+
+/** The most forks that are shown. */
+const forksMax = 100;
+
+/** Where a log comes from, and what was forked from it; nothing if there is neither. */
+function Forks({ of: log }: { readonly of: LogDescription }) {
+  const { client } = useSession();
+  const query = { forksOf: log.name, limit: forksMax, consistency: "local" } as const;
+  const { value, error } = useAnswer(
+    (signal) => Promise.all([sourcesOf(client, log, signal), client.logsPage({ ...query, signal })]),
+    log.name,
+  );
+  if (value === undefined) return <Failure of={error} />;
+  const [sources, { logs: forks, cursor }] = value;
+  if (sources.length + forks.length === 0) return <Failure of={error} />;
+  const own = (
+    <li>
+      <strong>{log.name}</strong> <Start of={log} />
+      <ul>
+        {forks.map((fork) => (
+          <li key={fork.name}>
+            <LogLink to={fork.name} /> <Start of={fork} />
+          </li>
+        ))}
+        {cursor !== null && <li class="soft">and more</li>}
+      </ul>
+    </li>
+  );
+  const tree = sources.reduceRight(
+    (below, name) => (
+      <li>
+        <LogLink to={name} />
+        <ul>{below}</ul>
+      </li>
+    ),
+    own,
+  );
+  return (
+    <section aria-labelledby="forks">
+      <h2 id="forks">Forks</h2>
+      <ul class="card tree">{tree}</ul>
+    </section>
+  );
+}
+
+function Start({ of: { fork } }: { readonly of: LogDescription }) {
+  return fork && <span class="soft">has its own records from {fork.until.toLocaleString("en")}</span>;
+}
+
+/** The names of the logs that a log comes from, the oldest first. The last one is its own source. */
+async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<string[]> {
+  if (log.fork === null) return [];
+  const { source } = log.fork;
+  // The source may be deleted, or hidden from this token. Its name is known anyway.
+  const above = await client
+    .log(source)
+    .describe({ consistency: "local", signal })
+    .catch(() => null);
+  return [...(above === null ? [] : await sourcesOf(client, above, signal)), source];
+}
+
+/** The name of a log. On a narrow screen it wraps between its parts. */
+function LogName({ of: name }: { readonly of: string }) {
+  const parts = name.split(/(?<=[/._~:-])/);
+  return parts.map((part, at) => [at > 0 && <wbr key={at} />, part]);
+}
+
+/** A link to a log. */
+export function LogLink({ to: name }: { readonly to: string }) {
+  return (
+    <a href={logAddress(name)}>
+      <LogName of={name} />
+    </a>
+  );
+}

@@ -1,0 +1,124 @@
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { LogRecord } from "../../client/codec.ts";
+import { size, visible, visibleLines } from "../../client/wording/text.ts";
+import { clockOf, Fact, Time } from "../widgets.tsx";
+
+/** The most characters of a value in its line. */
+const lineMax = 400;
+/** The most characters of an open value. The rest is shown on demand, because browsers are slow with very long texts. */
+const wholeMax = 20_000;
+
+interface RecordItemProps {
+  readonly record: ShownRecord;
+  /** The whole record is shown from the start. */
+  readonly isOpen: boolean;
+}
+
+/** A record as one line, which opens to show the whole record. */
+export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
+  const [isOpen, setOpen] = useState(isOpenAtFirst);
+  // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
+  return useMemo(
+    () => (
+      <li>
+        <details open={isOpenAtFirst} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+          <summary>
+            <span class="seq">{record.seq.toLocaleString("en")}</span>
+            <Time at={record.timestamp}>
+              {dayOf(new Date(record.timestamp))} {clockOf(record.timestamp)}
+              <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
+            </Time>
+            <code>{record.text.slice(0, lineMax)}</code>
+          </summary>
+          {isOpen && <Whole record={record} comesIntoView={!isOpenAtFirst} />}
+        </details>
+      </li>
+    ),
+    [record, isOpenAtFirst, isOpen],
+  );
+}
+
+interface WholeProps {
+  readonly record: ShownRecord;
+  readonly comesIntoView: boolean;
+}
+
+function Whole({ record, comesIntoView }: WholeProps) {
+  const place = useRef<HTMLDivElement>(null);
+  const [isAll, setAll] = useState(false);
+  const headers = Object.entries(record.headers);
+  const { json, text: line } = record;
+  const text = useMemo(
+    () => (json === undefined ? line : visibleLines(JSON.stringify(json, null, 2))),
+    [record],
+  );
+  useLayoutEffect(() => {
+    if (comesIntoView) place.current?.closest("li")?.scrollIntoView({ block: "nearest" });
+  }, []);
+  return (
+    <div class="whole" ref={place}>
+      {headers.length > 0 && (
+        <dl>
+          {headers.map(([name, value]) => (
+            <Fact key={name} name={visible(name)}>
+              {visible(value)}
+            </Fact>
+          ))}
+        </dl>
+      )}
+      <pre>{isAll ? text : text.slice(0, wholeMax)}</pre>
+      <div class="row">
+        {!isAll && text.length > wholeMax && (
+          <button type="button" onClick={() => setAll(true)}>
+            Show all {text.length.toLocaleString("en")} characters
+          </button>
+        )}
+        <button type="button" onClick={() => save(record)}>
+          Save
+        </button>
+      </div>
+    </div>
+  );
+}
+
+/** Gives the value to the person as a file, byte for byte. */
+function save({ seq, json, data, bytes }: LogRecord): void {
+  const ending = bytes !== undefined ? "bin" : data !== undefined ? "txt" : "json";
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([bytes ?? data ?? JSON.stringify(json)]));
+  link.download = `record-${seq}.${ending}`;
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
+/** The date, unless it is today. Swedish writes it like ISO 8601: `2026-01-31`. */
+const dayOf = (date: Date): string =>
+  date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString("sv");
+
+/** The most bytes of a value that are shown. */
+const hexMax = 4_096;
+
+/** A record with its value in one line. */
+export interface ShownRecord extends LogRecord {
+  /** The value as it was appended; bytes in hexadecimal. */
+  readonly text: string;
+}
+
+export function shownOf(record: LogRecord): ShownRecord {
+  const { json, data, bytes } = record;
+  return {
+    ...record,
+    text: visibleLines(data ?? (bytes === undefined ? JSON.stringify(json) : hexOf(bytes))),
+  };
+}
+
+/** Whether a record's value, headers or number contain `part`, which is in lower case. */
+export function contains({ seq, headers, text }: ShownRecord, part: string): boolean {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
+  return [String(seq), text, ...lines].some((line) => line.toLowerCase().includes(part));
+}
+
+function hexOf(bytes: Uint8Array): string {
+  const shown = Array.from(bytes.subarray(0, hexMax), (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+  return bytes.length > hexMax ? `${shown} … ${size(bytes.length)} in all` : shown;
+}

@@ -1,0 +1,123 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import UPlot from "uplot";
+import { rounded } from "../../client/wording/text.ts";
+import { clockOf } from "../widgets.tsx";
+import type { Values } from "./measures.ts";
+
+/** The shortest time that a chart spans, s. */
+const shortestS = 60;
+
+interface ChartProps {
+  readonly name: string;
+  /** The values of the lines at each time, `at`: s since the epoch. */
+  readonly points: readonly { readonly at: number; readonly values: Values }[];
+}
+
+/** One measure over the last minutes. All charts show their values at the time under the pointer. */
+export function Chart({ name, points }: ChartProps) {
+  const [pointed, setPointed] = useState<number | null>(null);
+  const lines = [...new Set(points.flatMap(({ values }) => Object.keys(values)))];
+  const point = points[pointed ?? points.length - 1];
+  const known = points.flatMap(({ values }) => Object.values(values).filter((value) => value !== null));
+  return (
+    <figure class="card stack">
+      <figcaption>
+        <h2>{name}</h2>
+        <span class="soft">
+          {pointed !== null && point ? `at ${timeOf(point.at)}` : `highest ${textOf(Math.max(0, ...known))}`}
+        </span>
+        <ul>
+          {lines.map((line, at) => (
+            <li key={line}>
+              <i style={{ color: `var(--line-${at % colours})` }} /> {line}{" "}
+              <b>{textOf(point?.values[line])}</b>
+            </li>
+          ))}
+        </ul>
+      </figcaption>
+      <Plot key={lines.join()} lines={lines} points={points} onPoint={setPointed} />
+    </figure>
+  );
+}
+
+/** How many colours the style sheet has for lines. */
+const colours = 7;
+
+interface PlotProps extends Pick<ChartProps, "points"> {
+  readonly lines: readonly string[];
+  readonly onPoint: (at: number | null) => void;
+}
+
+/** The lines themselves. The caption has the same in words. */
+function Plot({ lines, points, onPoint }: PlotProps) {
+  const place = useRef<HTMLDivElement>(null);
+  const plot = useRef<UPlot | null>(null);
+  const valuesOf = (line: string) => points.map(({ values }) => values[line] ?? null);
+  const data: UPlot.AlignedData = [points.map(({ at }) => at), ...lines.map(valuesOf)];
+  useEffect(() => {
+    const home = place.current;
+    if (home === null) return;
+    const created = new UPlot(optionsFor(home, { lines, onPoint }), data, home);
+    plot.current = created;
+    const resized = new ResizeObserver(() => created.setSize(sizeOf(home)));
+    resized.observe(home);
+    return () => {
+      resized.disconnect();
+      created.destroy();
+    };
+  }, []);
+  useEffect(() => plot.current?.setData(data), [points]);
+  return <div ref={place} class="plot" aria-hidden="true" />;
+}
+
+const timeOf = (at: number): string => clockOf(at * 1_000);
+
+function textOf(value: number | null | undefined): string {
+  return value === null || value === undefined ? "–" : rounded(value);
+}
+
+/** The width of a time label, pixels. Half of the last label stands beside the plot. */
+const timeWidth = 52;
+
+/** The style sheet says how high a plot is. */
+const sizeOf = (home: HTMLElement) => ({ width: home.clientWidth, height: home.clientHeight });
+
+function optionsFor(home: HTMLElement, { lines, onPoint }: Omit<PlotProps, "points">): UPlot.Options {
+  // The colours come from the style sheet, in light and dark.
+  const colourOf = (selector: string) => () => {
+    const element = home.parentElement?.querySelector(selector);
+    return element ? getComputedStyle(element).color : "";
+  };
+  const grid = { stroke: () => getComputedStyle(home).borderColor, width: 1 };
+  const axis = { stroke: colourOf(".plot"), grid, ticks: { show: false }, font: "11px system-ui" };
+  return {
+    ...{ ...sizeOf(home), legend: { show: false }, padding: [8, timeWidth / 2, 0, 0] },
+    cursor: { y: false, drag: { x: false }, points: { size: 6 }, sync: { key: "rates" } },
+    scales: {
+      x: { range: (_, min, max) => spanOf(min, max) },
+      y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
+    },
+    axes: [
+      { ...axis, size: 24, space: 80, values: (_, times) => times.map(timeOf) },
+      { ...axis, size: 44, space: 30, values: (_, values) => values.map(shortOf) },
+    ],
+    series: [
+      {},
+      ...lines.map((_, at) => ({
+        stroke: colourOf(`li:nth-child(${at + 1}) i`),
+        width: 1.5,
+        points: { show: false },
+      })),
+    ],
+    hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
+  };
+}
+
+/** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are null. */
+function spanOf(min: number | null, max: number | null): [number, number] {
+  const end = max ?? Date.now() / 1_000;
+  return [Math.min(min ?? end, end - shortestS), end];
+}
+
+/** A short number for the scale: `1.5M`. */
+const shortOf = (value: number): string => value.toLocaleString("en", { notation: "compact" });

@@ -1,0 +1,53 @@
+import type { SubscriptionListed } from "../client/subscription.ts";
+import { wokenBy } from "../client/wording/subscriptions.ts";
+import { span, visible } from "../client/wording/text.ts";
+import { useClusterNow } from "./cluster-now.tsx";
+import { useAnswer } from "./hooks.ts";
+import { useSession } from "./session.ts";
+import { type Column, Failure, Table } from "./widgets.tsx";
+
+/** The view of the subscriptions. Their list needs the leader, so it is read only on demand, and when their health changes. */
+export function Subscriptions() {
+  const { client } = useSession();
+  const unhealthy = useClusterNow().value?.unhealthySubscriptions ?? [];
+  const { value, error, again } = useAnswer(
+    (signal) => client.subscriptions({ signal }),
+    unhealthy.map(({ id, state }) => `${id} ${state}`).join(),
+  );
+  const stateOf = ({ id, status }: SubscriptionListed) => {
+    const found = unhealthy.find((one) => one.id === id);
+    const text = found && found.state !== "stopped" ? `${found.state} for ${span(found.durationMs)}` : status;
+    return text === "active" ? (
+      text
+    ) : (
+      <a class="bad" href="#/incidents">
+        {text}
+      </a>
+    );
+  };
+  return (
+    <>
+      <div class="row">
+        <h1 class="grow">Subscriptions</h1>
+        <button type="button" onClick={again}>
+          Refresh
+        </button>
+      </div>
+      <p class="soft">
+        A subscription wakes a webhook or workers when its logs have new records.{" "}
+        <code>timberline subscriptions</code> creates and deletes them.
+      </p>
+      <Failure of={error} />
+      {value?.length === 0 && <p>There are no subscriptions.</p>}
+      {value !== undefined && value.length > 0 && (
+        <Table columns={[...columns, { title: "State", cell: stateOf }]} rows={value} by="id" />
+      )}
+    </>
+  );
+}
+
+const columns: readonly Column<SubscriptionListed>[] = [
+  { title: "Subscription", isHeader: true, cell: ({ id }) => visible(id) },
+  { title: "Logs", cell: ({ pattern }) => visible(pattern ?? "logs by name") },
+  { title: "Wakes", class: "head", cell: (one) => visible(wokenBy(one)) },
+];

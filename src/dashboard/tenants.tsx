@@ -1,0 +1,105 @@
+import { useState } from "preact/hooks";
+import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
+import { tenantColumns, tenantName } from "../client/wording/settings.ts";
+import { useAnswer } from "./hooks.ts";
+import { useSession } from "./session.ts";
+import {
+  type Change,
+  ChangeButton,
+  type Column,
+  clockOf,
+  Failure,
+  Field,
+  limitField,
+  limitIn,
+  submitTo,
+  Table,
+} from "./widgets.tsx";
+
+/** The most rows of the table. Any other tenant can be looked up. */
+const shownMax = 100;
+
+/** The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each answer. */
+export function Tenants() {
+  const { client, prefix: own, allows } = useSession();
+  const cluster = client.cluster();
+  const [prefix, setPrefix] = useState(own);
+  const { value, error, again } = useAnswer(
+    async (signal) => ({ tenants: await find(cluster, prefix, signal), at: Date.now() }),
+    prefix,
+  );
+  const lookUp = submitTo((fields) => {
+    setPrefix(fields.prefix || own);
+    again();
+  });
+  const limitButton = (tenant: Tenant) =>
+    allows("admin") &&
+    tenant.prefix !== "" && <ChangeButton change={limit(cluster, tenant)} onDone={again} />;
+  return (
+    <>
+      <h1>Tenants</h1>
+      <p class="soft">
+        A tenant is all tokens with the same prefix. The list has the tenants with limits or subscriptions,
+        and the busiest ones. Look up any other by its prefix.
+      </p>
+      <form class="row" onSubmit={lookUp}>
+        <input name="prefix" aria-label="Prefix" placeholder="Prefix" defaultValue={own} />
+        <button type="submit">Look up</button>
+      </form>
+      <Failure of={error} />
+      {value && (
+        <>
+          <Table
+            columns={[...columns, { class: "acts", cell: limitButton }]}
+            rows={value.tenants}
+            by="prefix"
+          />
+          <p class="soft">
+            Counted at {clockOf(value.at)}.{" "}
+            {value.tenants.length === shownMax && `These are the first ${shownMax}. `}
+            “Work” is estimated processor time since the nodes last started.
+          </p>
+        </>
+      )}
+    </>
+  );
+}
+
+async function find(cluster: Cluster, prefix: string, signal: AbortSignal): Promise<readonly Tenant[]> {
+  if (prefix !== "") return [await cluster.tenant(prefix, { signal })];
+  const tenants: Tenant[] = [];
+  for await (const tenant of cluster.tenants({ signal })) if (tenants.push(tenant) === shownMax) break;
+  return tenants;
+}
+
+const columns: readonly Column<Tenant>[] = [
+  { title: "Tenant", class: "head", cell: tenantName },
+  ...tenantColumns.map(([title, cell]) => ({
+    title,
+    class: "number",
+    cell,
+    unit: () => title.toLowerCase(),
+  })),
+];
+
+const fields: readonly (readonly [name: keyof Limits, label: string, unit: number])[] = [
+  ["logs", "Logs", 1],
+  ["bytes", "Stored, MiB", 2 ** 20],
+  ["subscriptions", "Subscriptions", 1],
+  ["appendsPerSecond", "Appends a second", 1],
+];
+
+const limit = (cluster: Cluster, { prefix, limits }: Tenant): Change => ({
+  name: "Set limits",
+  says: `The limits apply at once to all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
+  fields: fields.map(([name, label, unit]) => (
+    <Field key={name} label={label} name={name} {...limitField(limits[name], unit)} />
+  )),
+  run: (form) => {
+    const given = fields.filter(([name]) => form[name] !== "");
+    return cluster.limit(
+      prefix,
+      Object.fromEntries(given.map(([name, , unit]) => [name, limitIn(form[name], unit)])),
+    );
+  },
+});

@@ -1,0 +1,253 @@
+import { type ComponentChildren, type ComponentProps, createContext, type TargetedSubmitEvent } from "preact";
+import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
+import { distance } from "../client/wording/text.ts";
+import { messageOf } from "./session.ts";
+
+/** The values of a form, by the names of its fields. A box that is not checked is left out. */
+export type Fields = Readonly<Record<string, string>>;
+
+type Submit = (fields: Fields, form: HTMLFormElement) => unknown;
+
+/** The `onSubmit` of a form that `submit` handles within the page. */
+export const submitTo = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
+  event.preventDefault();
+  submit(Object.fromEntries(new FormData(event.currentTarget)) as Fields, event.currentTarget);
+};
+
+/** Like `submitTo`, for a form that waits for the API. `error` says why the last attempt failed. */
+export function useSubmit(submit: Submit) {
+  const [state, setState] = useState<{ readonly isRunning?: true; readonly error?: unknown }>({});
+  const onSubmit = submitTo(async (fields, form) => {
+    setState({ isRunning: true });
+    try {
+      await submit(fields, form);
+      setState({});
+    } catch (error) {
+      setState({ error });
+    }
+  });
+  return { ...state, onSubmit };
+}
+
+type FieldProps = ComponentProps<"input"> & { readonly label: string };
+
+/** An input below its label. */
+export function Field({ label, ...input }: FieldProps) {
+  return (
+    <label>
+      {label}
+      <input autocomplete="off" {...input} />
+    </label>
+  );
+}
+
+/** A checkbox or a radio button, beside its label. */
+export function Check({ label, ...input }: FieldProps) {
+  return (
+    <label class="check">
+      <input {...input} /> {label}
+    </label>
+  );
+}
+
+/** The attributes of a field for a limit, which the person gives in multiples of `unit`. An empty field means no limit. */
+export function limitField(limit: number | null | undefined, unit = 1) {
+  const defaultValue = typeof limit === "number" ? String(limit / unit) : "";
+  return { type: "number", min: 0, step: unit === 1 ? 1 : "any", defaultValue } as const;
+}
+
+/** Reads the value of a `limitField`. */
+export const limitIn = (text = "", unit = 1): number | null =>
+  text === "" ? null : Math.round(Number(text) * unit);
+
+/** A change that a person confirms in a dialog. */
+export interface Change {
+  /** The text of the button that opens the dialog, and of the button that confirms. */
+  readonly name: string;
+  /** The text that says what will happen. */
+  readonly says: ComponentChildren;
+  /** Fields of the dialog's form. */
+  readonly fields?: ComponentChildren;
+  /** The change can't be undone. */
+  readonly isFinal?: boolean;
+  readonly isDisabled?: boolean;
+  /** If it rejects, the dialog shows why, and stays open. */
+  readonly run: (fields: Fields) => Promise<unknown>;
+}
+
+/** Opens the dialog of a change. */
+const Confirm = createContext<(change: Change) => void>(() => undefined);
+
+/**
+ * Shows the dialogs of its children. A dialog that is rendered next to its button would get the style of a table cell, and would
+ * vanish with the row.
+ */
+export function DialogHost({ children }: { readonly children: ComponentChildren }) {
+  const [change, setChange] = useState<Change | null>(null);
+  return (
+    <Confirm.Provider value={setChange}>
+      {children}
+      {change && <Dialog {...change} onClose={() => setChange(null)} />}
+    </Confirm.Provider>
+  );
+}
+
+interface ChangeButtonProps {
+  readonly change: Change;
+  /** Called when the change has succeeded. */
+  readonly onDone?: () => void;
+  readonly label?: string;
+}
+
+/** A button that opens the dialog of a change. */
+export function ChangeButton({ change, onDone, label = change.name }: ChangeButtonProps) {
+  const confirm = useContext(Confirm);
+  const open = (): void => confirm({ ...change, run: (fields) => change.run(fields).then(onDone) });
+  return (
+    <button type="button" aria-haspopup="dialog" disabled={change.isDisabled} onClick={open}>
+      {label}
+    </button>
+  );
+}
+
+function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readonly onClose: () => void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const close = (): void => dialog.current?.close();
+  const { onSubmit, isRunning, error } = useSubmit((values) => run(values).then(close));
+  useEffect(() => dialog.current?.showModal(), []);
+  return (
+    <dialog
+      ref={dialog}
+      aria-label={name}
+      onClose={onClose}
+      // The dialog stays open while the change runs, so that its outcome is seen.
+      onCancel={(event) => isRunning && event.preventDefault()}
+    >
+      <form class="stack" onSubmit={onSubmit}>
+        <h2>{name}</h2>
+        <p>{says}</p>
+        {fields}
+        <Failure of={error} />
+        <div class="row end">
+          <button type="button" disabled={isRunning} onClick={close}>
+            Cancel
+          </button>
+          <button type="submit" disabled={isRunning} class={isFinal ? "danger" : "primary"}>
+            {isRunning ? "Wait …" : name}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+interface MenuProps {
+  /** What the menu belongs to, for screen readers. */
+  readonly of: string;
+  readonly changes: readonly Change[];
+  readonly onDone: () => void;
+}
+
+/** A button with a list of changes. Changes that can't be undone stand apart, at its end. A dialog closes the list. */
+export function Menu({ of, changes, onDone }: MenuProps) {
+  const id = useId();
+  if (changes.length === 0) return null;
+  const itemsOf = (isFinal: boolean) =>
+    changes
+      .filter((change) => (change.isFinal ?? false) === isFinal)
+      .map((change) => (
+        <li key={change.name}>
+          <ChangeButton change={change} onDone={onDone} label={`${change.name} …`} />
+        </li>
+      ));
+  return (
+    <>
+      <button type="button" class="opens" popovertarget={id} aria-label={`Change: ${of}`}>
+        Change
+      </button>
+      <div id={id} popover="auto" class="box menu">
+        <ul>{itemsOf(false)}</ul>
+        <ul>{itemsOf(true)}</ul>
+      </div>
+    </>
+  );
+}
+
+export interface Column<Row> {
+  /** The last column of a table may hold buttons, and has no title then. */
+  readonly title?: string;
+  /** The classes of its cells. The style sheet explains them. */
+  readonly class?: string;
+  /** Its cells name their rows, for screen readers. */
+  readonly isHeader?: true;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** What follows the value on a narrow screen, where the titles are hidden. */
+  readonly unit?: (row: Row) => string;
+}
+
+interface TableProps<Row> {
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  /** The property that tells the rows apart. */
+  readonly by: keyof Row;
+}
+
+export function Table<Row>({ columns, rows, by }: TableProps<Row>) {
+  const titleOf = ({ title, class: classes }: Column<Row>) =>
+    title ? <th class={classes}>{title}</th> : <td />;
+  const cellOf = (row: Row, { class: classes, isHeader, cell, unit }: Column<Row>) =>
+    isHeader ? (
+      <th scope="row">{cell(row)}</th>
+    ) : (
+      <td class={classes} data-unit={unit?.(row)}>
+        {cell(row)}
+      </td>
+    );
+  return (
+    <div class="box table">
+      <table>
+        <thead>
+          <tr>{columns.map(titleOf)}</tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr key={row[by]}>{columns.map((column) => cellOf(row, column))}</tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+/** A name and its value, within a `dl`. */
+export function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
+/** Says what went wrong; nothing if nothing did. */
+export function Failure({ of: error }: { readonly of: unknown }) {
+  if (error === undefined) return null;
+  return (
+    <p role="alert" class="notice bad">
+      {messageOf(error)}
+    </p>
+  );
+}
+
+/** A time, ms since the epoch. Without children it shows its distance from now. The tooltip has the exact time. */
+export function Time({ at, children }: { readonly at: number; readonly children?: ComponentChildren }) {
+  const date = new Date(at);
+  return (
+    <time dateTime={date.toISOString()} title={date.toLocaleString()}>
+      {children ?? (Math.abs(at - Date.now()) < 1_000 ? "now" : distance(at))}
+    </time>
+  );
+}
+
+/** The time of day of a time, ms since the epoch: `08:00:00`. */
+export const clockOf = (at: number): string => new Date(at).toLocaleTimeString("en-GB");

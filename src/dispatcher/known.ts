@@ -1,0 +1,208 @@
+import { isMatched } from "../protocol/subscriptions/links.ts";
+import type { Link } from "../protocol/subscriptions/state.ts";
+import { dueAt } from "../protocol/subscriptions/wake-transitions.ts";
+import type { Stored } from "../routing/subscription-store.ts";
+
+/** Streams that may have unchecked records; "all": any stream may. */
+export type ChangedLogs = ReadonlySet<string> | "all";
+
+/** The most changed streams that are remembered. With more, `news` becomes "all". */
+const newsMax = 1_000;
+
+/** One subscription in the memory of the deliverer. Everything but `stored` can be lost without harm. */
+export class KnownSubscription {
+  /** The host of its webhook; null: it has none. */
+  readonly host: string | null;
+  /** When the delivery under way is over at the latest, ms since the epoch; null: there is none. */
+  deliveringUntil: number | null = null;
+  /** Whether it waits for another call to a webhook to end. */
+  isQueued = false;
+  /** The id of the wake that has been queued, kept until its call begins. Its lease does not run meanwhile. */
+  queuedWakeId: string | null = null;
+  /**
+   * Whether a look is under way that the alarm did not wait for, because another step of this subscription was running. That look
+   * may have taken the news.
+   */
+  hasLateLook = false;
+  /**
+   * The order among due subscriptions, lowest first: the time when an alarm last processed this subscription. A new instance may
+   * have to look at all subscriptions, and begins with the subscriptions that have news.
+   */
+  rank = 0;
+  #stored: Stored;
+  #news: ChangedLogs;
+  /** Whether a report has named one of its streams since this instance started. */
+  #isBusy = false;
+  /** The earliest time to repeat a look that had a gap, ms since the epoch. A report ends this pause. */
+  #looksAgainAt = 0;
+
+  /** `isChecked`: it has no unchecked news from before. Otherwise any of its streams may have records. */
+  constructor(stored: Stored, isChecked = false) {
+    const { webhookUrl } = stored.subscription.configuration;
+    this.host = webhookUrl === null ? null : new URL(webhookUrl).host;
+    this.#stored = stored;
+    this.#news = isChecked ? new Set() : "all";
+  }
+
+  get stored(): Stored {
+    return this.#stored;
+  }
+
+  /** Takes a state that was written or read. Older states that arrive late are ignored. */
+  learn(stored: Stored): void {
+    if (stored.version > this.#stored.version) this.#stored = stored;
+  }
+
+  get id(): string {
+    return this.#stored.subscription.id;
+  }
+
+  get tenant(): string {
+    return this.#stored.subscription.prefix;
+  }
+
+  get news(): ChangedLogs {
+    return this.#news;
+  }
+
+  get hasNews(): boolean {
+    return this.#news === "all" || this.#news.size > 0;
+  }
+
+  /**
+   * Whether the subscription is idle, without news, and likely to stay so. A busy subscription would enter and leave the note
+   * `Checked` with each append.
+   */
+  get isQuiet(): boolean {
+    return this.#stored.subscription.wake === null && !this.hasNews && !this.hasLateLook && !this.#isBusy;
+  }
+
+  /** Returns the news and clears it. The caller must check it. */
+  takeNews(): ChangedLogs {
+    const news = this.#news;
+    this.#news = new Set();
+    return news;
+  }
+
+  /** Notes that these streams of its tenant have changed; null: any stream may have. */
+  tell(paths: readonly string[] | null): void {
+    const news = paths === null ? "all" : new Set(paths.filter((path) => this.concerns(path)));
+    if (news !== "all" && news.size > 0) {
+      this.#isBusy = true;
+      if (this.rank === 0) this.rank = -1;
+    }
+    if (news === "all" || news.size > 0) this.#looksAgainAt = 0;
+    this.addNews(news);
+  }
+
+  /** Notes that a look had a gap. All streams are checked again at `at`, or at once if there is other news. */
+  missed(at: number): void {
+    if (!this.hasNews) this.#looksAgainAt = at;
+    this.addNews("all");
+  }
+
+  addNews(news: ChangedLogs): void {
+    const merged = mergedNews(this.#news, news);
+    this.#news = merged !== "all" && merged.size > newsMax ? "all" : merged;
+  }
+
+  /** Whether records of this stream concern the subscription. */
+  concerns(path: string): boolean {
+    const { configuration, links } = this.#stored.subscription;
+    return isMatched(configuration, path) || explicitPathsOf(links).has(path);
+  }
+
+  /** When something is due, ms since the epoch; null: nothing is. A delivery under way is not due again. */
+  nextAt(): number | null {
+    if (this.isQueued) return null;
+    const { subscription } = this.#stored;
+    const at = dueAt(subscription, this.hasNews);
+    if (subscription.wake === null) return at === null ? null : Math.max(at, this.#looksAgainAt);
+    if (this.deliveringUntil === null) return at;
+    return Math.min(this.deliveringUntil, subscription.wake.lease?.until ?? this.deliveringUntil);
+  }
+}
+
+/** The cache of `explicitPathsOf`. Each reported path is looked up in every subscription of its tenant. */
+const explicitPaths = new WeakMap<readonly Link[], ReadonlySet<string>>();
+
+function explicitPathsOf(links: readonly Link[]): ReadonlySet<string> {
+  const known = explicitPaths.get(links);
+  if (known !== undefined) return known;
+  const paths = new Set(links.filter(({ isExplicit }) => isExplicit).map(({ path }) => path));
+  explicitPaths.set(links, paths);
+  return paths;
+}
+
+export function mergedNews(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
+  return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
+}
+
+/** The notes of the object, as in `RegistryParts`. */
+interface Notes {
+  note(name: "checked", text: string): void;
+  noted(name: "checked"): string | null;
+}
+
+/** The most versions in the note, which is one row. A new instance looks at the subscriptions that did not fit. */
+const versionsMax = 50_000;
+
+/**
+ * A stored note that lists the versions of the subscriptions that are idle and have no unchecked news. A new instance need not
+ * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the note.
+ */
+export class Checked {
+  readonly #around: Notes;
+  /** What the note says now. */
+  #versions: ReadonlySet<number>;
+  /** The versions that the previous instance has checked. They are kept until the subscriptions are read. */
+  #inherited: ReadonlySet<number>;
+
+  constructor(around: Notes) {
+    this.#around = around;
+    this.#versions = new Set<number>(JSON.parse(around.noted("checked") ?? "[]"));
+    this.#inherited = this.#versions;
+  }
+
+  /** Whether this version had no unchecked news when this instance started. */
+  wasChecked(version: number): boolean {
+    return this.#inherited.has(version);
+  }
+
+  /** Called once the subscriptions are read. The checks of the previous instance do not count for a later read. */
+  loaded(): void {
+    this.#inherited = new Set();
+  }
+
+  /**
+   * Empties the note, because news has come that can't be matched yet. `areKept`: this instance remembers that news until it
+   * has read the subscriptions.
+   */
+  suspend(areKept: boolean): void {
+    this.#write([]);
+    if (!areKept) this.#inherited = new Set();
+  }
+
+  /** Takes each subscription with news out of the note. */
+  dropWithNews(subscriptions: readonly KnownSubscription[]): void {
+    const versions = subscriptions.filter(({ hasNews }) => hasNews).map(({ stored }) => stored.version);
+    const dropped = new Set(versions.filter((version) => this.#versions.has(version)));
+    if (dropped.size > 0) this.#write([...this.#versions].filter((version) => !dropped.has(version)));
+  }
+
+  /**
+   * Rewrites the note from all subscriptions. No look may be under way, because a look takes the news out of its subscription.
+   */
+  renew(subscriptions: readonly KnownSubscription[]): void {
+    const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);
+    this.#write(versions.slice(0, versionsMax));
+  }
+
+  #write(versions: readonly number[]): void {
+    const isSame =
+      versions.length === this.#versions.size && versions.every((version) => this.#versions.has(version));
+    if (isSame) return;
+    this.#around.note("checked", JSON.stringify(versions));
+    this.#versions = new Set(versions);
+  }
+}

@@ -1,0 +1,365 @@
+import { Problem } from "../protocol/http/problem.ts";
+import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "../protocol/subscriptions/configuration.ts";
+import type { Subscription } from "../protocol/subscriptions/state.ts";
+import { afterQueue, expired, isStopped } from "../protocol/subscriptions/wake-transitions.ts";
+import type { Pace } from "../protocol/transport/pace.ts";
+import type { Carried } from "../protocol/transport/requests.ts";
+import type { SubscriptionDelays } from "../protocol/transport/status.ts";
+import type { Store, Stored } from "../routing/subscription-store.ts";
+import { type Checked, KnownSubscription } from "./known.ts";
+
+/** How often a change is tried again if another writer was faster. */
+const attemptsMax = 10;
+
+/** The delay of the alarm that checks whether this object was lost during a write, ms. It is longer than a write may take. */
+const safetyMs = 60_000;
+
+/**
+ * The longest pause for a tenant's share, ms. In a longer pause without events, the object would lose its memory, and begin the
+ * same work again.
+ */
+const pausedMsMax = 2_000;
+
+/** The pause before a look that had a gap is repeated, ms. */
+const gapMs = 2_000;
+
+/** What the subscriptions of a cluster need from the world around them. */
+export interface RegistryParts {
+  /** The time, ms since the epoch. */
+  now(): number;
+  /** Uniform in [0, 1). */
+  random(): number;
+  /** Sets the alarm for `at` or earlier, ms since the epoch. It rings even if this instance is lost. */
+  arm(at: number): void;
+  /** Keeps a text, even if this object is lost. */
+  note(name: Note, text: string): void;
+  /** What was noted last under this name; null: nothing yet. */
+  noted(name: Note): string | null;
+}
+
+/**
+ * What the object stores itself, in addition to its alarm: the delays, owners and checked versions of the subscriptions as JSON,
+ * their keys, and when a subscription was last changed.
+ */
+export type Note = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
+
+/**
+ * A step of a subscription, computed from its current state. It may be computed several times, and is written once. If it
+ * throws, nothing is written.
+ */
+export type Step = (
+  subscription: Subscription,
+  now: number,
+  random: number,
+) => Subscription | Promise<Subscription>;
+
+/**
+ * The replicated subscriptions of one cluster. One object writes them, and so has them in memory. Each write expects
+ * the version that it was decided on, in case the platform has started another instance of this object.
+ */
+export class Registry {
+  readonly #store: Store;
+  readonly #around: RegistryParts;
+  readonly #pace: Pace;
+  readonly #checked: Checked;
+  readonly #known = new Map<string, KnownSubscription>();
+  /** Steps of one subscription take turns, because concurrent ones would only conflict. */
+  readonly #turns = new Turns<KnownSubscription>();
+  /** How many writes are under way. */
+  #writing = 0;
+  readonly #unwritten = new Set<Subscription>();
+  #loading: Promise<void> | null = null;
+  #isLoaded = false;
+
+  constructor(store: Store, around: RegistryParts, pace: Pace, checked: Checked) {
+    this.#checked = checked;
+    this.#pace = pace;
+    this.#store = store;
+    this.#around = around;
+  }
+
+  get isLoaded(): boolean {
+    return this.#isLoaded;
+  }
+
+  /** `SubscriptionDelays` as JSON, as they were after the last write. */
+  get delays(): string {
+    return this.#around.noted("delays") ?? JSON.stringify(delaysOf([]));
+  }
+
+  /** How many subscriptions each tenant has: pairs of prefix and number, as JSON. */
+  get owners(): string {
+    return this.#around.noted("owners") ?? "[]";
+  }
+
+  load(): Promise<void> {
+    this.#loading ??= this.#loadAll().catch((error: unknown) => {
+      this.#loading = null;
+      throw error;
+    });
+    return this.#loading;
+  }
+
+  all(): readonly KnownSubscription[] {
+    return [...this.#known.values()];
+  }
+
+  /**
+   * All subscriptions except `id`, as they will be after the writes under way. If these writes did not count, many concurrent
+   * creations would all find room.
+   */
+  others(id: string): readonly Subscription[] {
+    const all = [...this.all().map(({ stored }) => stored.subscription), ...this.#unwritten];
+    return [...new Map(all.map((one) => [one.id, one])).values()].filter((one) => one.id !== id);
+  }
+
+  /** How many streams a subscription may have, given what the other subscriptions of its tenant use. */
+  linksMax({ id, prefix }: Pick<Subscription, "id" | "prefix">): number {
+    const others = this.others(id).filter((other) => other.prefix === prefix);
+    const taken = others.reduce((sum, other) => sum + weightOf(other), 0);
+    return Math.min(LINKS_MAX, Math.max(0, PREFIX_LINKS_MAX - taken));
+  }
+
+  find(id: string): KnownSubscription | null {
+    return this.#known.get(id) ?? null;
+  }
+
+  /** Runs a step, after ending the wake if its lease has expired. Null if there is no such subscription. */
+  async change(id: string, step: Step): Promise<Subscription | null> {
+    const known = this.find(id);
+    return known && this.#turns.run(known, () => untilWritten(() => this.#change(id, step)));
+  }
+
+  isTurnTaken(known: KnownSubscription): boolean {
+    return this.#turns.isTaken(known);
+  }
+
+  async #change(id: string, step: Step): Promise<Subscription | null | "conflict"> {
+    const known = this.find(id);
+    if (known === null) return null;
+    const { subscription: before, version } = known.stored;
+    const now = this.#around.now();
+    const random = this.#around.random();
+    const current = expired(afterQueue(before, known.queuedWakeId, now), now, random);
+    if (current.wake === null && before.wake !== null) known.addNews("all");
+    const after = await step(current, now, random);
+    // Work that a wake has left undone is checked again after the pause.
+    if (current.wake !== null && after.wake === null && after.retry !== null) known.addNews("all");
+    return after === before || (await this.#write(known, after, version)) ? after : "conflict";
+  }
+
+  /** Creates a subscription. False if there is one with this id already. `carried` names the tenant whose limits apply. */
+  async add(subscription: Subscription, carried?: Carried): Promise<boolean> {
+    const version = await this.#put(subscription, 0, carried);
+    if (version === null) {
+      await this.#reload(subscription.id);
+      return false;
+    }
+    if (subscription.lacksRoom) warnOfNoRoom(subscription.id);
+    this.#learn({ subscription, version });
+    this.#note();
+    return true;
+  }
+
+  /** Ends a subscription, and all its tokens. */
+  remove(id: string): Promise<null> {
+    return untilWritten(async () => {
+      const known = this.find(id);
+      if (known === null) return null;
+      const { version } = known.stored;
+      if ((await this.#guarded(() => this.#store.put(id, null, version))) !== null) this.#forget(known);
+      else await this.#reload(id);
+      this.#note();
+      return this.find(id) && "conflict";
+    });
+  }
+
+  /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has rung. */
+  guard(): void {
+    if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
+  }
+
+  /** Makes sure that due work of this subscription is done, once its tenant's share allows it. */
+  arm(known: KnownSubscription): void {
+    this.#checked.dropWithNews([known]);
+    // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
+    const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
+    const waitMs = Math.min(pausedMsMax, this.#pace.waitMs(known.tenant));
+    if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
+  }
+
+  /** Makes sure that a look with a gap is repeated. The group may have reported its news already, and will not do so again. */
+  lookAgain(id: string): void {
+    const known = this.find(id);
+    known?.missed(this.#around.now() + gapMs);
+    if (known !== null) this.arm(known);
+  }
+
+  async #write(known: KnownSubscription, subscription: Subscription, version: number): Promise<boolean> {
+    const { id } = subscription;
+    const written = await this.#put(subscription, version);
+    if (written === null) await this.#reload(id);
+    else {
+      if (subscription.lacksRoom && !known.stored.subscription.lacksRoom) warnOfNoRoom(id);
+      known.learn({ subscription, version: written });
+    }
+    this.arm(known);
+    this.#note();
+    return written !== null;
+  }
+
+  #put(subscription: Subscription, version: number, carried?: Carried): Promise<number | null> {
+    this.#unwritten.add(subscription);
+    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version, carried));
+    return written.finally(() => this.#unwritten.delete(subscription));
+  }
+
+  /**
+   * Sets the alarm, and runs a write. If this instance is lost right after the write, only that alarm starts the work that
+   * follows from the write.
+   */
+  async #guarded<T>(write: () => Promise<T>): Promise<T> {
+    this.#writing += 1;
+    this.guard();
+    try {
+      return await write();
+    } catch (error) {
+      // The write may have happened, or may still happen, so everything is read again: at the latest when the alarm rings.
+      if (error instanceof Problem && error.kind === "outcome-unknown") {
+        this.#loading = null;
+        this.#isLoaded = false;
+      }
+      throw error;
+    } finally {
+      this.#writing -= 1;
+    }
+  }
+
+  async #loadAll(): Promise<void> {
+    const before = this.all();
+    const there = await this.#store.all();
+    const ids = new Set(there.map(({ subscription }) => subscription.id));
+    for (const known of before) if (!ids.has(known.id)) this.#forget(known);
+    for (const stored of there) this.#learn(stored);
+    // No news arrives when other subscriptions make room, so check for that here.
+    for (const known of this.all()) if (this.#hasGainedRoom(known.stored.subscription)) known.addNews("all");
+    this.#checked.loaded();
+    this.#note();
+    this.#isLoaded = true;
+  }
+
+  #hasGainedRoom(subscription: Subscription): boolean {
+    return subscription.lacksRoom !== false && subscription.links.length < this.linksMax(subscription);
+  }
+
+  /** Notes the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
+  #note(): void {
+    const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription)));
+    if (delays !== this.delays) this.#around.note("delays", delays);
+    const counts = new Map<string, number>();
+    for (const { tenant } of this.#known.values()) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
+    const owners = JSON.stringify([...counts].sort());
+    if (owners !== this.owners) this.#around.note("owners", owners);
+  }
+
+  async #reload(id: string): Promise<void> {
+    const known = this.find(id);
+    const stored = await this.#store.get(id);
+    if (stored !== null) this.#learn(stored);
+    else if (known !== null) this.#forget(known);
+  }
+
+  /** Takes a stored state. A subscription that was created again under the same id replaces the old one. */
+  #learn(stored: Stored): void {
+    const { id, incarnation } = stored.subscription;
+    const known = this.find(id);
+    if (known !== null && known.stored.version >= stored.version) return;
+    if (known?.stored.subscription.incarnation === incarnation) {
+      known.learn(stored);
+      // Work may follow from a write whose answer was lost, or that another instance has made.
+      known.addNews("all");
+    } else this.#known.set(id, new KnownSubscription(stored, this.#checked.wasChecked(stored.version)));
+  }
+
+  /** Forgets a subscription, unless a new one has taken its id. */
+  #forget(known: KnownSubscription): void {
+    if (this.find(known.id) === known) this.#known.delete(known.id);
+  }
+}
+
+function warnOfNoRoom(id: string): void {
+  console.warn(`the subscription ${id} matches more streams than it may have: some of them cause no wakes`);
+}
+
+/** Runs the tasks with the same key one after the other, even if one of them fails. */
+export class Turns<Key> {
+  /** The last task of each key, while it is under way. The promise never rejects. */
+  readonly #last = new Map<Key, Promise<void>>();
+
+  run<T>(key: Key, task: () => Promise<T>): Promise<T> {
+    const result = (this.#last.get(key) ?? Promise.resolve()).then(task);
+    const end = (): void => {
+      if (this.#last.get(key) === turn) this.#last.delete(key);
+    };
+    const turn = result.then(end, end);
+    this.#last.set(key, turn);
+    return result;
+  }
+
+  isTaken(key: Key): boolean {
+    return this.#last.has(key);
+  }
+}
+
+/** The cache of `weightOf`. Each wake needs the weights of all subscriptions of its tenant. */
+const weights = new WeakMap<Subscription, number>();
+
+/** How many streams a subscription counts as: more than it has if their names are long. */
+function weightOf(subscription: Subscription): number {
+  const known = weights.get(subscription);
+  if (known !== undefined) return known;
+  const { links, configuration } = subscription;
+  const names = [...links.map(({ path }) => path), ...configuration.streams];
+  const characters = names.reduce((sum, { length }) => sum + length, 0);
+  const weight = Math.max(links.length, Math.ceil(characters / LINK_CHARACTERS));
+  weights.set(subscription, weight);
+  return weight;
+}
+
+/** How many delayed subscriptions are named, so that the metrics stay small even with a thousand subscriptions. */
+const namedMax = 10;
+
+/** The subscriptions that wait for a worker, fail, or have stopped. */
+export function delaysOf(subscriptions: readonly Subscription[]): SubscriptionDelays {
+  return {
+    waiting: lateBy(subscriptions, waitsSince),
+    failing: lateBy(subscriptions, ({ retry }) => retry?.since ?? null),
+    stopped: lateBy(subscriptions, ({ retry }) => (isStopped(retry) ? (retry?.since ?? null) : null)),
+  };
+}
+
+function lateBy(
+  subscriptions: readonly Subscription[],
+  sinceOf: (subscription: Subscription) => number | null,
+): SubscriptionDelays["waiting"] {
+  const late = subscriptions.flatMap((subscription): readonly [id: string, since: number][] => {
+    const since = sinceOf(subscription);
+    return since === null ? [] : [[subscription.id, since]];
+  });
+  const longest = late.toSorted(([, a], [, b]) => a - b).slice(0, namedMax);
+  return { count: late.length, longest: Object.fromEntries(longest) };
+}
+
+/** Since when a delivered wake waits for a worker. A webhook never waits: it either takes its wake at once, or fails. */
+function waitsSince({ wake }: Subscription): number | null {
+  return wake?.isDelivered && wake.lease === null ? wake.at : null;
+}
+
+/** Repeats an attempt while another writer is faster. Throws `too-many-requests` if that goes on: then nothing was written. */
+export async function untilWritten<T>(attempt: () => Promise<T | "conflict">): Promise<T> {
+  for (let attempts = 0; attempts < attemptsMax; attempts += 1) {
+    const result = await attempt();
+    if (result !== "conflict") return result;
+  }
+  throw new Problem("too-many-requests", "Too many changes of the subscription at once.");
+}

@@ -1,0 +1,273 @@
+import type { Quota } from "../core/log/documents.ts";
+import type * as z from "../protocol/http/zod.ts";
+import {
+  configurationHash,
+  LINKS_MAX,
+  PREFIX_LINKS_MAX,
+  SUBSCRIPTIONS_MAX,
+} from "../protocol/subscriptions/configuration.ts";
+import {
+  firstLinks,
+  hasRecords,
+  isMatched,
+  type Look,
+  linked,
+  unlinked,
+} from "../protocol/subscriptions/links.ts";
+import type {
+  AckOperation,
+  Creation,
+  Operation,
+  OperationReply,
+  WakeRequest,
+} from "../protocol/subscriptions/operation.ts";
+import type { ackOutput, claimOutput } from "../protocol/subscriptions/output.ts";
+import { notFound, Refusal } from "../protocol/subscriptions/refusal.ts";
+import { type Link, newWakeId, type Subscription } from "../protocol/subscriptions/state.ts";
+import { assertToken, mintToken } from "../protocol/subscriptions/tokens.ts";
+import { currentStreams, subscriptionOf } from "../protocol/subscriptions/view.ts";
+import { isStopped } from "../protocol/subscriptions/wake-transitions.ts";
+import { acked, assertType, begun, claimed, released } from "../protocol/subscriptions/worker-transitions.ts";
+import { costMs } from "../protocol/transport/pace.ts";
+import type { Store } from "../routing/subscription-store.ts";
+import type { WorkParts } from "./deliveries.ts";
+import { type Registry, type Step, untilWritten } from "./registry.ts";
+
+const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
+
+const ok = (body: unknown): OperationReply => ({ status: 200, body });
+const noContent = (): OperationReply => ({ status: 204, body: null });
+
+/** Carries out the requests of those who own subscriptions (Durable Streams §6), and of their workers (§7). */
+export class Operations {
+  readonly #registry: Registry;
+  readonly #store: Store;
+  readonly #parts: WorkParts;
+
+  constructor(registry: Registry, store: Store, parts: WorkParts) {
+    this.#store = store;
+    this.#registry = registry;
+    this.#parts = parts;
+  }
+
+  /** Throws `Refusal`, the problem `too-many-requests`, and the problems of `Router`. */
+  serve(operation: Operation, payer: string): Promise<OperationReply> {
+    switch (operation.kind) {
+      case "put":
+        return this.#put(operation);
+      case "delete":
+        return this.#registry.remove(operation.id).then(noContent);
+      case "link":
+        return this.#link(operation.id, operation.paths, payer).then(noContent);
+      case "unlink":
+        return this.#unlink(operation.id, operation.path).then(noContent);
+      case "claim":
+        return this.#claim(operation.id, operation.worker, payer).then(ok);
+      case "callback":
+      case "ack":
+        return this.#ack(operation, payer).then(ok);
+      case "release":
+        return this.#release(operation, payer).then(noContent);
+      case "revoke-keys":
+        return this.#parts.keys.revoke().then(noContent);
+    }
+  }
+
+  /** Creates a subscription, unless it exists with this configuration (§6.2). */
+  async #put(creation: Creation): Promise<OperationReply> {
+    const { keys } = this.#parts;
+    // Creates the secret now. Worker isolates may remember that there is none, and must learn it before the first token.
+    keys.secret();
+    const kid = creation.configuration.type === "webhook" ? (await keys.signing()).kid : null;
+    const hash = await configurationHash(creation.configuration);
+    return untilWritten<OperationReply>(async () => {
+      const existing = await this.#existing(creation.id, hash);
+      const subscription = existing ?? (await this.#make(creation, hash));
+      if (subscription === null) return "conflict";
+      return { status: existing ? 200 : 201, body: subscriptionOf(subscription, kid) };
+    });
+  }
+
+  /**
+   * The existing subscription; null if there is none. If it has failed, it is retried at once: its program was probably fixed
+   * and restarted.
+   */
+  async #existing(id: string, hash: string): Promise<Subscription | null> {
+    const there = this.#registry.find(id)?.stored.subscription;
+    if (there === undefined) return null;
+    if (there.configurationHash !== hash)
+      throw new Refusal("SUBSCRIPTION_ALREADY_EXISTS", `The subscription ${id} has another configuration.`);
+    if (there.retry === null) return there;
+    const resumed = await this.#registry.change(id, (subscription) => ({ ...subscription, retry: null }));
+    this.#lookSoon(id);
+    return resumed;
+  }
+
+  /** Creates the subscription. Null if another writer was faster. */
+  async #make(creation: Creation, hash: string): Promise<Subscription | null> {
+    const { id, prefix, limits, configuration, streamRoot } = creation;
+    const quotas = await this.#quotasOf(creation);
+    this.#assertRoom(creation, quotas);
+    const { links, lacksRoom } = await this.#firstLinks(creation);
+    await this.#markGroups(prefix);
+    this.#assertFits(creation, links);
+    // Other creations may have taken the room meanwhile.
+    this.#assertRoom(creation, quotas);
+    const subscription: Subscription = {
+      ...{ id, prefix, configuration, streamRoot, links, ...(limits && { limits }) },
+      ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
+      ...{ lacksRoom, generation: 0, wake: null, retry: null },
+    };
+    const carried = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
+    if (!(await this.#registry.add(subscription, carried))) return null;
+    this.#lookSoon(id);
+    return subscription;
+  }
+
+  /** Makes all groups report their changes. That comes before the write, so no crash can leave a subscription that misses a group. */
+  #markGroups(tenant: string): Promise<void> {
+    const { backing, pace } = this.#parts;
+    const { length } = backing.groups;
+    if (length > 1) pace.charge(tenant, (length - 1) * costMs.request);
+    return this.#store.markGroups();
+  }
+
+  async #quotasOf({ prefix, limits, isOnBehalf }: Creation): Promise<readonly Quota[]> {
+    if (isOnBehalf) return [];
+    const stored =
+      prefix === "" ? [] : (await this.#parts.backing.query({ kind: "quotas", tenant: prefix })).quotas;
+    return limits === undefined ? stored : [...stored, { prefix, ...limits }];
+  }
+
+  /** Refuses a creation if its tenant may have no more subscriptions. */
+  #assertRoom({ id, prefix }: Creation, quotas: readonly Quota[]): void {
+    const owners = this.#registry.others(id).map((other) => other.prefix);
+    const full = (max: number) =>
+      new Refusal("QUOTA_EXCEEDED", `Tokens for the same logs have at most ${max} subscriptions.`);
+    if (owners.filter((owner) => owner === prefix).length >= SUBSCRIPTIONS_MAX) throw full(SUBSCRIPTIONS_MAX);
+    for (const { prefix: within, subscriptions: max } of quotas)
+      if (max !== null && owners.filter((owner) => owner.startsWith(within)).length >= max) throw full(max);
+  }
+
+  #assertFits(subscription: Pick<Subscription, "id" | "prefix">, links: readonly Link[]): void {
+    if (links.length <= this.#registry.linksMax(subscription)) return;
+    const message = `A subscription has at most ${LINKS_MAX} streams, and all of one prefix have ${PREFIX_LINKS_MAX}, or fewer with long names.`;
+    throw new Refusal("INVALID_REQUEST", message);
+  }
+
+  /** With `acks`, the acknowledged streams are linked first. Other matching streams that do not fit are left for later looks. */
+  async #firstLinks(creation: Creation): Promise<Pick<Subscription, "links" | "lacksRoom">> {
+    const { configuration, prefix, acks } = creation;
+    const listed = (acks ?? []).map(({ stream }) => stream);
+    const matching = await this.#parts.streams.matching(prefix, configuration);
+    const named = new Set([
+      ...configuration.streams,
+      ...listed.filter((path) => !isMatched(configuration, path)),
+    ]);
+    const ends = await this.#parts.streams.ends(prefix, [...new Set([...named, ...listed, ...matching])]);
+    if (!acks) return { links: firstLinks(configuration, { found: matching, ends }), lacksRoom: false };
+    const there = acks.filter(({ stream }) => ends.has(stream));
+    const room = Math.max(0, this.#registry.linksMax(creation) - named.size);
+    const others = [...new Set([...there.map(({ stream }) => stream), ...matching])].filter(
+      (path) => !named.has(path),
+    );
+    const links = firstLinks(
+      { ...configuration, streams: [...named] },
+      { found: others.slice(0, room), ends },
+    );
+    const isWorkLeftOut = others.slice(room).some((path) => hasRecords(ends.get(path)));
+    return { links: begun(links, there, ends), lacksRoom: isWorkLeftOut ? "since-creation" : false };
+  }
+
+  /** Links more streams, at their tails (§6.4). */
+  async #link(id: string, paths: readonly string[], payer: string): Promise<void> {
+    await this.#change(id, async (subscription) => {
+      const after = linked(subscription, paths, await this.#parts.streams.ends(payer, [...new Set(paths)]));
+      assertLinkable(subscription, paths);
+      this.#assertFits(subscription, after.links);
+      return after;
+    });
+    // Records that were appended between the read of the tail and the link have caused no wake.
+    this.#lookSoon(id);
+  }
+
+  async #unlink(id: string, path: string): Promise<void> {
+    const { lacksRoom } = await this.#change(id, (subscription) => unlinked(subscription, path));
+    if (lacksRoom) this.#lookSoon(id);
+  }
+
+  /** Leases the wake in flight, or a new one, to a worker (§7.2). */
+  async #claim(id: string, worker: string, payer: string): Promise<z.infer<typeof claimOutput>> {
+    let look = noLook;
+    const after = await this.#change(id, async (subscription, now) => {
+      look = subscription.wake?.lease ? noLook : await this.#lookAll(subscription, payer);
+      const next = claimed(subscription, worker, look, newWakeId(), now);
+      // The work may be in the gap.
+      if (next.wake === null && look.gap !== undefined) throw look.gap.problem;
+      return next;
+    });
+    const { generation, wake, configuration } = after;
+    if (wake === null)
+      throw new Refusal("NO_PENDING_WORK", "No stream has records that were not acknowledged.");
+    const token = await mintToken(after, this.#parts.keys.secret(), payer);
+    const streams = currentStreams(after, look.ends);
+    return { wake_id: wake.id, generation, token, streams, lease_ttl_ms: configuration.leaseTtlMs };
+  }
+
+  /** Moves cursors, and extends or ends the lease (§7.1, §7.2). */
+  async #ack(request: AckOperation, payer: string): Promise<z.infer<typeof ackOutput>> {
+    const { kind, id, token, ref, acks, isDone } = request;
+    const { wake, retry } = await this.#change(id, async (subscription, now, random) => {
+      assertType(subscription, kind === "callback" ? "webhook" : "pull-wake");
+      await assertToken(token, this.#parts.keys.secret(), subscription, ref);
+      const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, payer);
+      const { gap } = look;
+      // An acknowledgement for a stream in the gap would be ignored, as for a deleted stream.
+      if (gap !== undefined && acks.some(({ stream }) => gap.paths.has(stream))) throw gap.problem;
+      return acked(subscription, ref, request, look, { wakeId: newWakeId(), now, random });
+    });
+    const hasNext = wake !== null || (retry !== null && !isStopped(retry));
+    return { ok: true, next_wake: isDone && hasNext };
+  }
+
+  /** Releases a claimed wake (§7.2). */
+  async #release({ id, token, ref }: WakeRequest, payer: string): Promise<void> {
+    await this.#change(id, async (subscription, now, random) => {
+      await assertToken(token, this.#parts.keys.secret(), subscription, ref);
+      const look = await this.#lookAll(subscription, payer);
+      return released(subscription, ref, look, { wakeId: newWakeId(), now, random });
+    });
+  }
+
+  async #change(id: string, step: Step): Promise<Subscription> {
+    const subscription = await this.#registry.change(id, step);
+    if (subscription === null) throw notFound(id);
+    return subscription;
+  }
+
+  /**
+   * Looks at the linked streams, and at streams with news that are not linked yet. The news is kept until the subscription is
+   * idle again.
+   */
+  #lookAll(subscription: Subscription, payer: string): Promise<Look> {
+    const news = this.#registry.find(subscription.id)?.news ?? new Set();
+    return this.#parts.streams.look(subscription, news, payer);
+  }
+
+  #lookSoon(id: string): void {
+    const known = this.#registry.find(id);
+    known?.addNews("all");
+    if (known !== null) this.#registry.arm(known);
+  }
+}
+
+function assertLinkable({ prefix, configuration }: Subscription, paths: readonly string[]): void {
+  if (paths.includes(configuration.wakeStream ?? ""))
+    throw new Refusal("INVALID_REQUEST", "Its own wake stream would wake it.");
+  // A stream outside the prefix would lock the creator out of the subscription.
+  if (paths.every((path) => path.startsWith(prefix))) return;
+  throw new Refusal(
+    "INVALID_REQUEST",
+    `Its creator may only use streams whose names begin with "${prefix}".`,
+  );
+}

@@ -1,0 +1,165 @@
+import { slotOf } from "../core/log/slot.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import { literalPrefix } from "../protocol/subscriptions/glob.ts";
+import {
+  type EndsByPath,
+  hasRoomAgain,
+  isMatched,
+  isPending,
+  type Look,
+  type StreamEnds,
+} from "../protocol/subscriptions/links.ts";
+import type { Subscription, SubscriptionConfiguration } from "../protocol/subscriptions/state.ts";
+import { costMs, type Pace, resultCostMs } from "../protocol/transport/pace.ts";
+import type { Names } from "../protocol/transport/requests.ts";
+import { inEach } from "../routing/visit.ts";
+import type { GroupReader } from "./group-reader.ts";
+import type { ChangedLogs } from "./known.ts";
+import type { Registry } from "./registry.ts";
+
+const namesMax = 1_000;
+const endsMax = 1_000;
+
+/** The problem of a group that did not answer, if there is one. */
+type Failed = Promise<Problem | undefined>;
+
+/** The matching streams of the groups that have answered. */
+interface Matches {
+  readonly paths: readonly string[];
+  readonly problem?: Problem | undefined;
+}
+
+/** Looks up the streams of one cluster for its subscriptions, and charges their tenants for it. */
+export class StreamLookup {
+  readonly #reader: GroupReader;
+  readonly #pace: Pace;
+  readonly #registry: Registry;
+
+  constructor(reader: GroupReader, pace: Pace, registry: Registry) {
+    this.#reader = reader;
+    this.#pace = pace;
+    this.#registry = registry;
+  }
+
+  /**
+   * The bounds of these streams. `tenant` pays for each stream, even a missing one. Reading them does not renew a time to live.
+   * Throws if a stream may be in a group that does not answer.
+   */
+  async ends(tenant: string, paths: readonly string[]): Promise<EndsByPath> {
+    const { ends, gap } = await this.#ends(tenant, paths);
+    if (gap !== undefined) throw gap.problem;
+    return ends;
+  }
+
+  /**
+   * Asks the group of each name. A fork lives with its source, and a split may have moved any stream. So then the other groups are
+   * asked for the missing names, also the groups that the answers have named.
+   */
+  async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
+    const { groups } = this.#reader;
+    const ends = new Map<string, StreamEnds>();
+    const homeOf = (slot: number) => groups.findLast((group) => group <= slot);
+    const homes = paths.map((path) => (groups.length === 1 ? 0 : homeOf(slotOf(path))));
+    const atHome = await this.#inEachGroup((group) => {
+      const names = paths.filter((_, at) => homes[at] === group);
+      return this.#addEnds(tenant, names, group, ends);
+    });
+    const elsewhere = await this.#inEachGroup((group) => {
+      const names = paths.filter((path, at) => !ends.has(path) && homes[at] !== group);
+      return this.#addEnds(tenant, names, group, ends);
+    });
+    const problem = atHome ?? elsewhere;
+    const missing = new Set(paths.filter((path) => !ends.has(path)));
+    return { ends, gap: problem && missing.size > 0 ? { paths: missing, problem } : undefined };
+  }
+
+  async #addEnds(
+    tenant: string,
+    names: readonly string[],
+    group: number,
+    ends: Map<string, StreamEnds>,
+  ): Failed {
+    this.#pace.charge(tenant, names.length * costMs.row);
+    for (let at = 0; at < names.length; at += endsMax) {
+      // The cost of a step includes only the calls to the first group.
+      if (group > 0) this.#pace.charge(tenant, costMs.request);
+      const result = await this.#reader.ask({ kind: "ends", names: names.slice(at, at + endsMax) }, group);
+      if (result instanceof Problem) return result;
+      for (const stream of result.ends) ends.set(stream.name, stream);
+    }
+    return undefined;
+  }
+
+  /** All streams that the pattern matches. Throws if a group does not answer. */
+  async matching(tenant: string, configuration: SubscriptionConfiguration): Promise<readonly string[]> {
+    const { paths, problem } = await this.#matching(tenant, configuration);
+    if (problem !== undefined) throw problem;
+    return paths;
+  }
+
+  async #matching(tenant: string, configuration: SubscriptionConfiguration): Promise<Matches> {
+    if (configuration.pattern === null) return { paths: [] };
+    const prefix = literalPrefix(configuration.pattern);
+    const paths: string[] = [];
+    const problem = await this.#inEachGroup(async (group) => {
+      for (let after: string | null = null; ; ) {
+        const query = { kind: "names", prefix, limit: namesMax } as const;
+        const result: Names | Problem = await this.#reader.ask({ ...query, after }, group);
+        if (result instanceof Problem) return result;
+        this.#pace.charge(tenant, costMs.request + resultCostMs(result));
+        paths.push(...result.names.filter((name) => isMatched(configuration, name)));
+        if (result.names.length < namesMax) return undefined;
+        after = result.names.at(-1) ?? null;
+      }
+    });
+    // A stream that a split has just moved may be in two lists.
+    return { paths: [...new Set(paths)].sort(), problem };
+  }
+
+  async #inEachGroup(work: (group: number) => Failed): Failed {
+    const problems = await inEach(() => this.#reader.groups, work);
+    return problems.find((problem) => problem !== undefined);
+  }
+
+  /** Whether any of these streams may have unacknowledged records for a subscription. */
+  async havePending(
+    { prefix, configuration, links }: Subscription,
+    paths: ReadonlySet<string>,
+  ): Promise<boolean> {
+    const { ends, gap } = await this.#ends(prefix, [...paths]);
+    if (gap !== undefined) return true;
+    const isNew = ({ fresh, tail }: StreamEnds, path: string) =>
+      tail > fresh && isMatched(configuration, path);
+    const byPath = new Map(links.map((link) => [link.path, link]));
+    return [...ends].some(([path, stream]) => {
+      const link = byPath.get(path);
+      return link === undefined ? isNew(stream, path) : isPending(link, stream);
+    });
+  }
+
+  /**
+   * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is "all",
+   * or if streams were left out for lack of room and there is room again. A look with a gap is repeated later.
+   */
+  async look(subscription: Subscription, news: ChangedLogs, payer = subscription.prefix): Promise<Look> {
+    const first = await this.#look(subscription, news, payer);
+    const isEnough = news === "all" || !hasRoomAgain(subscription, first);
+    const look = isEnough ? first : await this.#look(subscription, "all", payer);
+    if (look.gap !== undefined) this.#registry.lookAgain(subscription.id);
+    return look;
+  }
+
+  async #look(subscription: Subscription, news: ChangedLogs, payer: string): Promise<Look> {
+    const { configuration, links } = subscription;
+    const isLinked = new Set(links.map(({ path }) => path));
+    const { paths, problem }: Matches =
+      news === "all" ? await this.#matching(payer, configuration) : { paths: [...news] };
+    const found = paths.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
+    const { ends, gap = problem && { paths: new Set(), problem } } = await this.#ends(payer, [
+      ...isLinked,
+      ...found,
+    ]);
+    const isWhole = news === "all" && gap === undefined;
+    return { found, ends, gap, isWhole, linksMax: this.#registry.linksMax(subscription) };
+  }
+}

@@ -1,0 +1,329 @@
+import { Problem, problemResponse } from "../protocol/http/problem.ts";
+import {
+  type Change,
+  isChange,
+  type Operation,
+  type OperationReply,
+  type PaidOperation,
+  refusalReply,
+  responseOf,
+} from "../protocol/subscriptions/operation.ts";
+import { delivererPaths } from "../protocol/transport/deliverer.ts";
+import { costMs, Pace } from "../protocol/transport/pace.ts";
+import { byTimer } from "../protocol/transport/time.ts";
+import { type Backing, Store } from "../routing/subscription-store.ts";
+import { Deliveries, type WorkParts } from "./deliveries.ts";
+import { GroupReader } from "./group-reader.ts";
+import { Keyring } from "./keyring.ts";
+import { Checked, type KnownSubscription } from "./known.ts";
+import { Registry, type RegistryParts, Turns } from "./registry.ts";
+import { Operations } from "./serve-operation.ts";
+import { StreamLookup } from "./stream-lookup.ts";
+
+/**
+ * The most subscriptions that one alarm processes, all at the same time. On the free plan an alarm may call 50 webhooks and
+ * make 1,000 calls to nodes. Deliveries that the previous alarm has begun count too.
+ */
+const settledMax = 32;
+
+/** The most that the number of these subscriptions times the number of groups may be. A look may call each group five times. */
+const groupLooksMax = 128;
+
+/** How far a tenant may be beyond its share, ms. A tenant with a larger debt does not get its changed paths matched. */
+const debtMsMax = 100;
+
+/** How many changed streams are remembered until the subscriptions are read. */
+const earlyMax = 1_000;
+
+/** How long an operation waits for the turn of its tenant, ms. */
+const turnMsMax = 2_000;
+
+/**
+ * How many operations of one tenant may be under way for one subscription. They run one after the other, and most need a round
+ * trip.
+ */
+const underWayMax = 100;
+
+/** The pause if the subscriptions could not be read, ms. */
+const againMs = 1_000;
+
+/**
+ * The subscriptions of one cluster (Durable Streams §6, §7), served and delivered by one object. The object can be lost at any
+ * moment without harm, because the state is replicated, and all due work follows from the state alone.
+ */
+export class Subscriptions {
+  readonly #reader: GroupReader;
+  readonly #around: RegistryParts;
+  readonly #registry: Registry;
+  readonly #checked: Checked;
+  readonly #changes: Changes;
+  readonly #operations: Operations;
+  readonly #deliveries: Deliveries;
+  readonly #keys: Keyring;
+  /** The tenants' shares of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
+  readonly #pace: Pace;
+  /**
+   * The tenants' shares of operations. They are separate from the shares of wakes: wakes and acknowledgements need each other, so
+   * neither may use up all the time.
+   */
+  readonly #operationPace: Pace;
+  /** How many operations are under way, by tenant and subscription. */
+  readonly #underWay = new Map<string, number>();
+  /** Streams that changed before the subscriptions were read. */
+  #early: readonly string[] = [];
+  /** How many calls of `run` are under way. */
+  #runs = 0;
+
+  /** `share`: see `PaceParts`. */
+  constructor(backing: Backing, around: RegistryParts, share: number) {
+    const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
+    this.#pace = new Pace(parts);
+    this.#operationPace = new Pace(parts);
+    this.#reader = new GroupReader(backing);
+    this.#around = around;
+    this.#keys = new Keyring(around);
+    this.#checked = new Checked(around);
+    const store = new Store(backing);
+    this.#registry = new Registry(store, around, this.#pace, this.#checked);
+    this.#changes = new Changes(this.#registry, around);
+    const partsOf = (pace: Pace): WorkParts => {
+      const streams = new StreamLookup(this.#reader, pace, this.#registry);
+      return { backing, streams, keys: this.#keys, pace, around };
+    };
+    this.#operations = new Operations(this.#registry, store, partsOf(this.#operationPace));
+    this.#deliveries = new Deliveries(this.#registry, partsOf(this.#pace));
+  }
+
+  /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
+  async serve(request: Request): Promise<Response> {
+    switch (new URL(request.url).pathname) {
+      case delivererPaths.news:
+        this.tell(await request.json<readonly string[] | null>());
+        return new Response(null, { status: 204 });
+      case delivererPaths.operation:
+        return this.operate(await request.json<PaidOperation>()).then(responseOf, responseOfProblem);
+      case delivererPaths.clock:
+        return Response.json(this.#around.now());
+      case delivererPaths.keys:
+        return Response.json(await this.#keys.ofCallers());
+      case delivererPaths.delays:
+        return new Response(this.#registry.delays);
+      case delivererPaths.owners:
+        return new Response(this.#registry.owners);
+      default:
+        return new Response(null, { status: 404 });
+    }
+  }
+
+  /** Throws the problems of `Router`, `overtaken` and `too-many-requests`. */
+  async operate(operation: PaidOperation): Promise<OperationReply> {
+    await this.#load();
+    const known = "id" in operation ? this.#registry.find(operation.id) : null;
+    const tenant = operation.payer;
+    const charge = (): void => this.#operationPace.charge(tenant, stepCostMs(known));
+    if (this.#operationPace.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
+    else charge();
+    const line = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
+    return this.#bounded(line, () => this.#inOrder(operation, tenant)).catch(refusalReply);
+  }
+
+  /**
+   * Runs `body`, unless too many operations with the same `line` (tenant and subscription) are under way. Each tenant is counted
+   * separately, so no tenant can lock out the owner.
+   */
+  async #bounded(line: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
+    const count = this.#underWay.get(line) ?? 0;
+    if (count >= underWayMax)
+      throw new Problem("too-many-requests", `${underWayMax} requests wait for this subscription already.`);
+    this.#underWay.set(line, count + 1);
+    try {
+      return await body();
+    } finally {
+      const left = (this.#underWay.get(line) ?? 0) - 1;
+      if (left > 0) this.#underWay.set(line, left);
+      else this.#underWay.delete(line);
+    }
+  }
+
+  #inOrder(operation: Operation, payer: string): Promise<OperationReply> {
+    const serve = () => this.#operations.serve(operation, payer);
+    return isChange(operation) ? this.#changes.inTurn(operation, serve) : this.#load().then(serve);
+  }
+
+  /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `turnMsMax`, before the caller gives up. */
+  #awaitTurn(tenant: string, charge: () => void): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stopTimer = byTimer(turnMsMax, () => {
+        leave();
+        reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their share."));
+      });
+      const leave = this.#operationPace.wait(tenant, () => {
+        stopTimer();
+        charge();
+        resolve();
+      });
+    });
+  }
+
+  /** Streams have changed (null: any may have). Their subscriptions are checked soon. */
+  tell(paths: readonly string[] | null): void {
+    if (!this.#registry.isLoaded) {
+      const early = [...this.#early, ...(paths ?? [])];
+      this.#early = early.slice(0, earlyMax);
+      this.#checked.suspend(paths !== null && early.length <= earlyMax);
+      this.#around.arm(this.#around.now());
+    }
+    const all = this.#registry.all();
+    for (const known of all) this.#tell(known, paths);
+    this.#checked.dropWithNews(all);
+    for (const known of all) this.#registry.arm(known);
+  }
+
+  /** Reads the subscriptions if that is needed, and gives them the news that came before. */
+  async #load(): Promise<void> {
+    await this.#registry.load();
+    for (const known of this.#early.length === 0 ? [] : this.#registry.all()) this.#tell(known, this.#early);
+    this.#early = [];
+  }
+
+  /**
+   * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its share:
+   * all streams of the subscription are checked instead, in the tenant's turn.
+   */
+  #tell(known: KnownSubscription, paths: readonly string[] | null): void {
+    const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
+    if (own?.length === 0) return;
+    const matched = this.#pace.debtMs(known.tenant) > debtMsMax ? null : own;
+    this.#pace.charge(known.tenant, (matched?.length ?? 0) * costMs.match);
+    known.tell(matched);
+  }
+
+  /** Does the work that is due, and sets the alarm for the next work. */
+  async run(): Promise<void> {
+    this.#registry.guard();
+    try {
+      await this.#load();
+    } catch (error) {
+      console.error("the subscriptions can't be read:", error);
+      return this.#around.arm(this.#around.now() + againMs);
+    }
+    const [due, rest] = this.#due();
+    for (const known of rest) this.#registry.arm(known);
+    this.#runs += 1;
+    await Promise.all(due.map((known) => this.#deliveries.settle(known)));
+    this.#runs -= 1;
+    this.#deliveries.callNext();
+    const areAllNewsKnown = this.#runs === 0 && this.#registry.isLoaded && this.#early.length === 0;
+    if (areAllNewsKnown) this.#checked.renew(this.#registry.all());
+  }
+
+  /** The due subscriptions that one alarm may process, and all others, which may be due too. */
+  #due(): readonly [due: readonly KnownSubscription[], rest: readonly KnownSubscription[]] {
+    const now = this.#around.now();
+    const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
+    const taken = new Set<KnownSubscription>();
+    const takenMax = Math.min(settledMax, Math.floor(groupLooksMax / this.#reader.groupsAtMost));
+    for (const known of due.sort((a, b) => a.rank - b.rank)) {
+      if (taken.size === takenMax) break;
+      if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)
+        continue;
+      // A wake takes two steps: one writes the wake, and one writes the result of its delivery.
+      this.#pace.charge(known.tenant, 2 * stepCostMs(known));
+      known.rank = now;
+      taken.add(known);
+    }
+    return [[...taken], this.#registry.all().filter((known) => !taken.has(known))];
+  }
+}
+
+function responseOfProblem(error: unknown): Response {
+  if (error instanceof Problem) return problemResponse(error);
+  throw error;
+}
+
+/** What one step of a subscription costs this object and the nodes, ms: it asks a node, and writes its state with all links. */
+function stepCostMs(known: KnownSubscription | null): number {
+  const links = known?.stored.subscription.links.length ?? 0;
+  return 2 * costMs.request + costMs.write + links * costMs.row;
+}
+
+/**
+ * One change counts as newer than another only if its request began more than this much later, ms. The Worker does not know the
+ * deliverer's clock more exactly.
+ */
+const slackMs = 1_000;
+
+/** How long a change is remembered, ms: far longer than a request is on its way. */
+const rememberedMs = 120_000;
+
+/**
+ * The kind of change that each kind would undo. Any change but a `put` is also late if the subscription was created after the
+ * change began.
+ */
+const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } as const;
+
+/**
+ * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer,
+ * while its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits
+ * for that request. Links and unlinks are remembered by subscription, not by stream, because one link can name thousands. So a
+ * late link or unlink may be refused because of another stream. That is safe: nothing is written, and the client can send it
+ * again.
+ */
+class Changes {
+  readonly #registry: Registry;
+  readonly #around: RegistryParts;
+  /** When the requests of the recent changes began, by kind and id, the oldest first. */
+  readonly #beganAt = new Map<string, number>();
+  /** Changes up to this time are forgotten. A request that began earlier may have been overtaken by one of them. */
+  #forgottenTo: number;
+  readonly #turns = new Turns<string>();
+
+  constructor(registry: Registry, around: RegistryParts) {
+    this.#registry = registry;
+    this.#around = around;
+    this.#forgottenTo = Number(around.noted("changedAt"));
+  }
+
+  /**
+   * Runs `body` after the earlier changes of the same subscription. Throws the problem `overtaken` instead if the change is
+   * late.
+   */
+  inTurn<T>(change: Change, body: () => Promise<T>): Promise<T> {
+    const { id, beganAt = this.#around.now() } = change;
+    return this.#turns.run(id, async () => {
+      await this.#registry.load();
+      if (this.#isOvertaken(change, beganAt))
+        throw new Problem("overtaken", `The subscription ${id} was changed after this request began.`);
+      this.#remember(change, beganAt);
+      return body();
+    });
+  }
+
+  #isOvertaken({ kind, id }: Change, beganAt: number): boolean {
+    // The clock of an earlier instance may have been ahead.
+    const isNewer = (at: number): boolean => beganAt + slackMs < at && at <= this.#around.now();
+    const createdAt = this.#registry.find(id)?.stored.subscription.createdAt;
+    if (createdAt !== undefined) {
+      if (kind === "put") return false;
+      if (isNewer(this.#beganAt.get(`put ${id}`) ?? createdAt)) return true;
+    }
+    const undone = undoes[kind];
+    return undone !== null && isNewer(this.#beganAt.get(`${undone} ${id}`) ?? this.#forgottenTo);
+  }
+
+  /** The time of a change is when its request began, however long the change has waited for its turn. */
+  #remember({ kind, id }: Change, beganAt: number): void {
+    if (kind === "put" && this.#registry.find(id) !== null) return;
+    const key = `${kind} ${id}`;
+    const latest = Math.max(beganAt, this.#beganAt.get(key) ?? 0);
+    this.#beganAt.delete(key);
+    this.#beganAt.set(key, latest);
+    const now = this.#around.now();
+    if (kind !== "put") this.#around.note("changedAt", String(now));
+    for (const [old, at] of this.#beganAt) {
+      if (Math.abs(now - at) < rememberedMs) break;
+      this.#beganAt.delete(old);
+      this.#forgottenTo = Math.min(now, Math.max(this.#forgottenTo, at));
+    }
+  }
+}

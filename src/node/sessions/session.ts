@@ -1,0 +1,286 @@
+import { lowered } from "../../core/soft-invariant.ts";
+import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
+import { internalProblem, Problem, problemBody } from "../../protocol/http/problem.ts";
+import { appendedJson } from "../../protocol/records/schemas.ts";
+import {
+  type AppendMessage,
+  parseMessage,
+  type RequestMessage,
+  subjectOf,
+  type TailMessage,
+} from "../../protocol/sessions/input.ts";
+import {
+  formats,
+  pongText,
+  type TailFormat,
+  tailingText,
+  textOf,
+  welcomeText,
+} from "../../protocol/sessions/messages.ts";
+import type { ServerMessage } from "../../protocol/sessions/output.ts";
+import type { TailEnd } from "../../protocol/sessions/protocol.ts";
+import {
+  closeCodes,
+  readerOf,
+  type SessionState,
+  type SocketTerms,
+  sessionLimits,
+} from "../../protocol/sessions/protocol.ts";
+import { costMs, type Shares } from "../../protocol/transport/pace.ts";
+import { failureProblem } from "../../routing/attempts.ts";
+import type { FanOut } from "../reading/fan-out.ts";
+import { AppendQueue, appendInOrder } from "./appends.ts";
+import { type AskableNode, askedFor, type GroupNode, openTail } from "./ask.ts";
+import { type SessionTail, SessionTails, type TailHome } from "./tails.ts";
+import type { UnreadRoom } from "./unread.ts";
+
+/** A socket, as a session uses it. What is sent to a lost socket is lost. */
+export interface Wire {
+  send(message: string | Uint8Array): void;
+  close(code: number, reason: string): void;
+  /** Stores what the session needs after the object has lost its memory. */
+  save(state: SessionState): void;
+}
+
+/** The node of a session. */
+export interface SessionNode extends GroupNode {
+  readonly tails: FanOut;
+  /** How long the last call with appends took. */
+  readonly lastCall: { ms: number };
+  /** Bounds the tails of all of the node's sessions. */
+  readonly tailPlaces: Shares;
+  /** Bounds the characters of the appends that all of its sessions have under way. */
+  readonly room: Shares;
+  readonly unread: UnreadRoom;
+  /** As `Pace.charge`. */
+  charge(tenant: string, ms: number): void;
+  /** Writes a line to the Worker's log. */
+  log(line: object): void;
+  /** Runs work that is not part of an event of the node. */
+  guard(run: () => void): void;
+}
+
+/** The result of a request, and the function that tells its client. */
+interface Answer {
+  /** The kind of the answer, or the name of the problem. */
+  readonly outcome: string;
+  /** The first record that was appended, or is sent. */
+  readonly seq?: number;
+  readonly give: () => void;
+}
+
+/**
+ * One connection: it appends to many logs and follows many. Requests are answered in their order, and records of tails
+ * come between the answers. Only its tails outlive the memory of the object. Nothing else needs to, because an object
+ * with work under way keeps its memory.
+ */
+export class Session implements TailHome {
+  /** The tenant towards whose limits the session counts. */
+  readonly tenant: string;
+  /** When the session's token expires, ms since the epoch. */
+  readonly expiresAt: number;
+  readonly isBell: boolean;
+  readonly format: TailFormat;
+  readonly #wire: Wire;
+  readonly #node: SessionNode;
+  readonly #asked: AskableNode;
+  readonly #fixed: SocketTerms;
+  readonly #tails: SessionTails;
+  readonly #appends: AppendQueue;
+  /** The most characters of a message. Only appends are long. */
+  readonly #longest: number;
+  readonly #resume = (): void => this.#tails.resume();
+  /** Resolves when all requests so far are answered. */
+  #answered = Promise.resolve();
+  /** The requests without an answer yet, and the characters of their messages. */
+  #requests = 0;
+  #characters = 0;
+  #isOver = false;
+
+  /** Resumes from a saved state. */
+  constructor(wire: Wire, node: SessionNode, { tails, ...fixed }: SessionState) {
+    this.#wire = wire;
+    this.#node = node;
+    this.#fixed = fixed;
+    const { grant, face, tenant = "" } = fixed;
+    this.tenant = tenant;
+    this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
+    this.isBell = face === "bell";
+    const mayAppend = allows(grant, "append", grant.prefix);
+    this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
+    this.#asked = askedFor(node, fixed);
+    this.#appends = new AppendQueue(this.#asked, node.lastCall);
+    this.format = formats[face];
+    this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
+    for (const { id, ...position } of tails) this.#tails.begin(id, position);
+  }
+
+  /** Sends the first message of a new session. */
+  begin(): void {
+    this.save();
+    if (this.#fixed.face === "session") this.#wire.send(welcomeText);
+    const [only] = this.#tails.saved();
+    if (only === undefined) return;
+    if (this.#fixed.face === "tail") this.#wire.send(tailingText(only.id, only));
+    const { caughtUp } = this.format;
+    if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
+  }
+
+  message(data: string | ArrayBuffer): void {
+    if (this.#isOver || this.hasExpired()) return;
+    if (typeof data !== "string") this.close(closeCodes.unsupported, "messages are text");
+    else if (data.length > this.#longest) this.close(closeCodes.tooBig, "the message is too long");
+    else this.#read(data);
+  }
+
+  /** The connection is lost, or was closed. */
+  gone(): void {
+    this.#isOver = true;
+    this.#appends.end();
+    this.#tails.endAll();
+    this.#node.unread.stopWaiting(this.tenant, this.#resume);
+  }
+
+  close(code: number, reason: string): void {
+    if (this.#isOver) return;
+    this.gone();
+    this.#wire.close(code, reason);
+  }
+
+  deliver(message: string | Uint8Array): void {
+    if (this.#isOver || this.hasExpired()) return;
+    if (this.#node.unread.hasRoomForAnswers(readerOf(this.#fixed))) this.#wire.send(message);
+    else this.close(closeCodes.overloaded, "the tenant does not read what it is sent");
+  }
+
+  askForRoom(): boolean {
+    const { unread } = this.#node;
+    if (unread.hasRoomForRecords(readerOf(this.#fixed))) return true;
+    unread.wait(this.tenant, this.#resume);
+    return false;
+  }
+
+  save(): void {
+    if (this.#isOver) return;
+    this.#wire.save({ ...this.#fixed, tails: this.#tails.saved() });
+  }
+
+  /** If the only tail of a socket ends, the socket is closed. */
+  ended(tail: SessionTail, why: TailEnd): void {
+    this.#tails.end(tail.id);
+    this.save();
+    if (this.#fixed.face !== "session") this.close(closeCodes[why.kind], why.kind);
+  }
+
+  #read(text: string): void {
+    const message = parseMessage(text, (values) => this.#node.charge(this.tenant, values * costMs.value));
+    if (message === null) this.close(closeCodes.malformed, "the message does not belong to the protocol");
+    else if (message.kind === "ping") this.deliver(pongText);
+    else if (message.kind !== "credit") this.#request(message, text.length);
+    else if (!this.#tails.grant(message.tail, message.bytes))
+      this.close(closeCodes.policy, "more credit than a session may have");
+  }
+
+  #request(message: RequestMessage, characters: number): void {
+    const isTooMuch = this.#characters + characters > sessionLimits.characters;
+    if (isTooMuch || this.#requests >= sessionLimits.requests) {
+      this.close(closeCodes.policy, "too many requests are under way");
+      return;
+    }
+    this.#requests += 1;
+    this.#characters += characters;
+    this.#answered = this.#giveAfter(this.#answered, this.#answerTo(message, characters), characters);
+  }
+
+  /** Sends an answer when its turn comes. That is outside of the event that caused it, so it needs a guard. */
+  async #giveAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
+    const give = await answer;
+    await earlier;
+    this.#requests = lowered(this.#requests, 1, "the requests of a session");
+    this.#characters = lowered(this.#characters, characters, "the queued characters of a session");
+    this.#node.guard(() => this.#isOver || give());
+  }
+
+  /** Serves a request, and returns the function that sends its result or its problem. Never rejects. */
+  async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
+    const { prefix, traceparent } = this.#fixed;
+    const beganAt = this.#node.now();
+    const { give, ...result } = await this.#begun(message, characters).catch((error: unknown): Answer => {
+      const problem = error instanceof Problem ? error : internalProblem(error);
+      const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
+      return { outcome: problem.kind, give: this.#saying(said) };
+    });
+    const line = traceparent && requestLine(traceparent, message);
+    if (line) this.#node.log({ ...line, ...result, duration_ms: this.#node.now() - beganAt });
+    return give;
+  }
+
+  /**
+   * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its request would keep the
+   * request's records in memory.
+   */
+  #saying(message: ServerMessage): () => void {
+    const text = textOf(message);
+    return () => this.deliver(text);
+  }
+
+  async #begun(message: RequestMessage, characters: number): Promise<Answer> {
+    switch (message.kind) {
+      case "append":
+        return this.#append(message, characters);
+      case "tail":
+        return this.#tail(message);
+      case "untail":
+        return { outcome: "untailed", give: () => this.#untail(message.tail) };
+      case "invalid":
+        throw message.problem;
+    }
+  }
+
+  async #append(message: AppendMessage, characters: number): Promise<Answer> {
+    const { grant, cluster } = this.#fixed;
+    assertAllowed(grant, "append", message.log);
+    const { room } = this.#node;
+    if (!room.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
+    room.take(this.tenant, characters);
+    try {
+      const appended = await appendInOrder(this.#appends, message, cluster);
+      const give = this.#saying({ kind: "appended", id: message.id, ...appendedJson(appended) });
+      return { outcome: "appended", seq: appended.start, give };
+    } finally {
+      room.giveBack(this.tenant, characters);
+    }
+  }
+
+  async #tail(message: TailMessage): Promise<Answer> {
+    const { grant, cluster } = this.#fixed;
+    const { tail: id, log, credit } = message;
+    assertAllowed(grant, "read", log);
+    const found = await this.#tails.reserve(id, credit, () => openTail(this.#asked, message, cluster));
+    const give = (): void => {
+      this.deliver(tailingText(id, this.#tails.begin(id, found)));
+      this.save();
+    };
+    return { outcome: "tailing", seq: found.next, give };
+  }
+
+  #untail(id: number): void {
+    this.#tails.end(id);
+    this.save();
+    this.deliver(textOf({ kind: "untailed", tail: id }));
+  }
+
+  /** Whether the token has expired. If so, this closes the session. */
+  hasExpired(): boolean {
+    if (this.#node.now() < this.expiresAt) return false;
+    this.close(closeCodes.policy, "the token has expired");
+    return true;
+  }
+}
+
+/** The start of the log line for a request of a session, in the form of `servedLine`. */
+function requestLine(traceparent: string, message: RequestMessage): object {
+  const [, trace_id, request_id] = traceparent.split("-");
+  const log = "log" in message ? message.log : undefined;
+  return { kind: "served", trace_id, request_id, request: message.kind, ...subjectOf(message), log };
+}

@@ -1,0 +1,220 @@
+import { firstSlotsOf } from "../../core/log/slot.ts";
+import type { Identity, Origin } from "../../core/raft/configuration.ts";
+import { createEntry, isIntact } from "../../core/raft/messages.ts";
+import { type Entry, type HardState, type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
+import type { NodeOptions } from "../../protocol/platform/node-options.ts";
+import type {
+  Answer,
+  FoundAnswer,
+  FoundRequest,
+  Pulled,
+  Request,
+} from "../../protocol/transport/requests.ts";
+import type { Host } from "../host.ts";
+import { Load } from "../requests/load.ts";
+import type { Boot, Write } from "../storage/contract.ts";
+
+/** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
+const lookEveryTimeouts = 10;
+/** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
+const retryPause = 1 / 10;
+/** How many indexes a node that has given up removes in one step. */
+const removedMax = 2_000;
+
+/** A call that waits until the node has the rows up to `index`, or is born, or has given up. */
+interface Wait {
+  readonly index: number;
+  readonly end: () => void;
+}
+
+/**
+ * A node of a new group, before its birth (decision 25). It pulls the old group's committed rows up to the step `split`. Then it
+ * is born asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
+ * votes and answers nothing before. Late, lost or doubled calls can delay the birth, but don't change what is born.
+ */
+export class Founding {
+  readonly #host: Host;
+  readonly #options: NodeOptions;
+  readonly #identity: Identity;
+  readonly #origin: Origin;
+  readonly #onBirth: () => void;
+  readonly #waits = new Set<Wait>();
+  readonly #load: Load;
+  /** The members of the old group, in the order in which they are asked. The first is the one that this node copies. */
+  #sources: Origin["members"];
+  /** How many pulls have brought nothing. After each, the next source is asked. */
+  #misses = 0;
+  /** How many sources in a row have said that they belong to no cluster. */
+  #strangers = 0;
+  #isPulling = false;
+  /** The node has all rows that it needs up to this index. */
+  upTo: Index;
+  /** `given-up` is a durable promise never to be born. */
+  state: Exclude<FoundAnswer["state"], "absent">;
+
+  /** `onBirth` is called once the node's storage is that of a started node. */
+  constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onBirth: () => void) {
+    this.#host = host;
+    this.#options = options;
+    this.#identity = boot.identity;
+    this.#origin = origin;
+    this.#onBirth = onBirth;
+    this.#load = new Load(options);
+    this.#sources = origin.members;
+    this.upTo = boot.snapshot.index;
+    this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
+  }
+
+  /** Serves a call of the old group's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
+  called({ members, index }: FoundRequest, timeoutMs: number, done: () => void): void {
+    this.#sources = members;
+    if (this.upTo >= index) done();
+    else this.wait(timeoutMs, done, index);
+  }
+
+  /** Calls `done` once: at the birth, after `timeoutMs`, or as soon as the node can't be born. Meanwhile the node pulls. */
+  wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
+    if (this.state !== "pulling") {
+      done();
+      return;
+    }
+    const end = (): void => {
+      cancel();
+      if (this.#waits.delete(wait)) done();
+    };
+    const wait = { index, end };
+    const cancel = this.#host.after(timeoutMs, end);
+    this.#waits.add(wait);
+    this.#pull();
+  }
+
+  /** As `wait`, for a request. It does not wait if a member would have no room for it. */
+  hold(request: Request, timeoutMs: number, done: () => void): void {
+    if (this.#load.refusal(request, 0) !== null) {
+      done();
+      return;
+    }
+    const admitted = this.#load.admit(request);
+    this.wait(timeoutMs, () => {
+      admitted.served();
+      admitted.answered();
+      done();
+    });
+  }
+
+  /** The alarm rang. */
+  alarm(): void {
+    // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
+    this.#addSources(this.#origin.members);
+    if (this.state === "given-up" && this.upTo > 0) this.#removeRows(null);
+    else this.#pull();
+  }
+
+  #addSources(members: Origin["members"]): void {
+    const added = members.filter(({ id }) => !this.#sources.some((source) => source.id === id));
+    this.#sources = [...this.#sources, ...added];
+  }
+
+  #pull(): void {
+    if (this.state !== "pulling") return;
+    const { electionTimeoutMs, heartbeatMs, appendBytesMax: bytesMax } = this.#options;
+    this.#host.wakeAt(this.#host.now() + lookEveryTimeouts * electionTimeoutMs);
+    const source = this.#sources[this.#misses % this.#sources.length];
+    if (this.#isPulling || source === undefined) return;
+    this.#isPulling = true;
+    const asked = [...this.#waits].map(({ index }) => index).filter(Number.isFinite);
+    const minIndex = toIndex(Math.max(this.#origin.index, ...asked));
+    const query = {
+      kind: "pull",
+      at: firstSlotsOf(this.#identity).from,
+      after: this.upTo,
+      bytesMax,
+      ...(source !== this.#sources[0] && { isSpare: true }),
+    } as const;
+    // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
+    const consistency = this.upTo === 0 ? "linearizable" : "local";
+    const request: Request = { kind: "query", query, consistency, minIndex };
+    this.#host.ask({ cluster: this.#origin.group, ...source }, request, electionTimeoutMs, (answer) => {
+      this.#isPulling = false;
+      const hasMore = this.#take(answer);
+      if (hasMore) this.#pull();
+      else if (this.#waits.size > 0) this.#host.after(heartbeatMs * retryPause, () => this.#pull());
+    });
+  }
+
+  /** Stores a page. Returns whether the source has more. */
+  #take(answer: Answer | null): boolean {
+    if (this.state !== "pulling") return false;
+    const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
+    // After a cancellation no leader calls any more, and all members that this node knows may be replaced.
+    this.#addSources(answer?.voters ?? []);
+    this.#strangers =
+      answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
+    // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
+    const isOrphan = this.upTo === 0 && this.#strangers >= this.#sources.length;
+    if (isOrphan || page?.isOver) {
+      this.#giveUp();
+      return false;
+    }
+    if (page === null || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
+      this.#misses += 1;
+      return false;
+    }
+    this.upTo = page.upTo;
+    if (page.leader === null) this.#host.storage.write(snapshotTo(page.upTo, page.entries));
+    else this.#beBorn(page, page.leader);
+    this.#endWaits();
+    return answer?.kind === "result" && (page.upTo < answer.index || this.#waits.size > 0);
+  }
+
+  /**
+   * Every node of the group is born with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
+   * the log of any sleeping group ends with an entry of its leader.
+   */
+  #beBorn({ entries, upTo }: Pulled, leader: NodeId): void {
+    const { storage } = this.#host;
+    const lastTerm = entries.at(-1)?.term ?? 0;
+    const [index, term] = [toIndex(upTo + 1), lastTerm + 1];
+    storage.transaction(() => {
+      storage.write({
+        ...snapshotTo(upTo, entries, lastTerm),
+        hardState: { currentTerm: term, votedFor: leader },
+        sleep: { term, leader, index, round: 0 },
+        append: [createEntry(index, term, "noop", new Uint8Array(0))],
+      });
+      storage.start();
+    });
+    if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
+    this.state = "born";
+    this.#onBirth();
+  }
+
+  #giveUp(): void {
+    if (this.state !== "pulling") return;
+    const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
+    this.state = "given-up";
+    this.#removeRows(hardState);
+    this.#endWaits();
+  }
+
+  /** Removes the newest rows, in one write with `hardState`. Sets the alarm for the other rows. */
+  #removeRows(hardState: HardState | null): void {
+    this.upTo = toIndex(Math.max(0, this.upTo - removedMax));
+    this.#host.storage.write({
+      ...snapshotTo(this.upTo, []),
+      hardState,
+      truncateFrom: toIndex(this.upTo + 1),
+    });
+    if (this.upTo > 0) this.#host.wakeAt(this.#host.now());
+  }
+
+  #endWaits(): void {
+    for (const { index, end } of [...this.#waits]) if (this.state !== "pulling" || index <= this.upTo) end();
+  }
+}
+
+/** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */
+function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
+  const snapshot = { mark: { index, term, readableIndex: index }, rows };
+  return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };
+}

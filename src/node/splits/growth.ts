@@ -1,0 +1,158 @@
+import { holds, maySplit, middleOf, type Slots, slotOfLife } from "../../core/log/slot.ts";
+import { NEVER } from "../../core/log/splits.ts";
+import type { Life, LogView } from "../../core/log/view.ts";
+import type { SplitOptions } from "../../protocol/platform/node-options.ts";
+import type { Overload } from "../../protocol/transport/status.ts";
+import type { NodeParts } from "../host.ts";
+import type { LogHead } from "../storage/contract.ts";
+import type { Notes } from "../tasks/notes.ts";
+import type { StorageLimit } from "../tasks/storage-limit.ts";
+
+/** The load must be over its mark in this many windows in a row. */
+const windows = 6;
+/** After a split, the next one waits this many times `afterMs`. */
+const coolDown = 3;
+/** A split helps only if each half has at least this share. */
+const shareMin = 0.25;
+/** If a split would not help, the logs are weighed again once the storage has grown by this factor. */
+const weighAgainAt = 1.1;
+/** The most logs that are weighed at a time. */
+const weighedMax = 500;
+
+/** Writes or bytes, in the lower and in the upper half of the slots. */
+type Halves = [number, number];
+
+const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > shareMin * (lower + upper);
+
+/**
+ * Decides at the leader when its group needs a split: load or storage is over its mark for minutes, and both halves have a good
+ * part of it. The leader counts writes, because its clock stands still while it works.
+ */
+export class Growth {
+  readonly #parts: NodeParts;
+  readonly #options: SplitOptions;
+  readonly #limit: StorageLimit;
+  /** The writes of the present window. They are told apart by their halves only if the window before was over the mark. */
+  #writes = 0;
+  #halves: Halves = [0, 0];
+  /** When the present window began, on the clock of consensus. */
+  #windowAt: number;
+  /** How many windows in a row were over the mark, and how many of the last ones were even too. */
+  #hotWindows = 0;
+  #evenWindows = 0;
+  /** Since when the storage is over its mark, ms since the epoch; null: it is not. */
+  #largeSince: number | null;
+  /** The size of the storage when a split would not have helped; 0: the logs were not weighed. */
+  #unevenBytes: number;
+  #weighing: { readonly halves: Halves; after: string | null } | null = null;
+
+  constructor(parts: NodeParts, options: SplitOptions, limit: StorageLimit, notes: Notes) {
+    this.#parts = parts;
+    this.#options = options;
+    this.#limit = limit;
+    this.#windowAt = parts.now();
+    [this.#largeSince, this.#unevenBytes] = notes.large ?? [null, 0];
+  }
+
+  /** The notes of a leader that falls asleep. Without them, each instance would weigh all logs again. */
+  sleep(): Notes {
+    return this.#largeSince === null ? {} : { large: [this.#largeSince, this.#unevenBytes] };
+  }
+
+  /** Whether the logs are being weighed. */
+  get isBusy(): boolean {
+    return this.#weighing !== null;
+  }
+
+  /** Why a group that is over a mark does not split. Null: it is not over a mark, or a split is on its way. */
+  get overload(): Overload | null {
+    const { role, sleepMark } = this.#parts.raft.state;
+    const isHot = this.#hotWindows >= windows && sleepMark === null;
+    if (role.name !== "leader" || !(isHot || this.#isLarge)) return null;
+    const mark = isHot ? "load" : "storage";
+    if (!maySplit(this.#slots, this.#options.groupsMax)) return { mark, reason: "groups-max" };
+    const isUneven = isHot ? this.#evenWindows === 0 : this.#unevenBytes > 0;
+    return isUneven ? { mark, reason: "uneven" } : null;
+  }
+
+  /** Counts writes to a log. `read` gives its life, and is called only while the load is over its mark. */
+  wrote(count: number, read: () => Pick<Life, "name" | "state"> | null): void {
+    this.#writes += count;
+    const life = this.#hotWindows > 0 ? read() : null;
+    if (life !== null) this.#halves[this.#halfOf(life)] += count;
+  }
+
+  /** Called with the chores. Returns whether the group should split now. */
+  review(): boolean {
+    const { raft, splits, host } = this.#parts;
+    const { groupsMax, afterMs } = this.#options;
+    if (groupsMax === 1 || raft.state.sleepMark !== null) return false;
+    this.#endWindow();
+    const isOverMark = raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.mark / 2;
+    this.#largeSince = isOverMark ? (this.#largeSince ?? host.now()) : null;
+    if (!isOverMark) this.#unevenBytes = 0;
+    // Each attempt is billed. So the pause doubles with each further split in a row that was cancelled.
+    const cancelled =
+      splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
+    const restMs = coolDown * afterMs * 2 ** Math.max(0, cancelled - 1);
+    const isResting = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < restMs);
+    const mayBegin = !isResting && maySplit(this.#slots, groupsMax);
+    const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * weighAgainAt;
+    if (!mayBegin || !isUnweighed) this.#weighing = null;
+    return mayBegin && (this.#evenWindows >= windows || (isUnweighed && this.#weigh()));
+  }
+
+  /** A split was due and was refused. The marks count from now on, so that the next attempt does not come at once. */
+  refused(): void {
+    this.#evenWindows = Math.min(1, this.#evenWindows);
+    this.#largeSince = null;
+  }
+
+  get #slots(): Slots {
+    return this.#parts.splits.slotsAt(this.#parts.raft.state.lastIndex);
+  }
+
+  get #isLarge(): boolean {
+    return this.#largeSince !== null && this.#parts.host.now() - this.#largeSince >= this.#options.afterMs;
+  }
+
+  #halfOf(life: Pick<Life, "name" | "state">): 0 | 1 {
+    return slotOfLife(life) < middleOf(this.#slots) ? 0 : 1;
+  }
+
+  #endWindow(): void {
+    const now = this.#parts.now();
+    const ms = now - this.#windowAt;
+    if (ms < this.#options.afterMs / windows) return;
+    const isHot = (this.#writes * 1_000) / ms > this.#options.writesPerSecond;
+    // The halves of the first hot window are not known, so only the later ones decide.
+    const mayBeEven = this.#hotWindows === 0 || isEven(this.#halves);
+    this.#hotWindows = isHot ? this.#hotWindows + 1 : 0;
+    this.#evenWindows = isHot && mayBeEven ? this.#evenWindows + 1 : 0;
+    this.#writes = 0;
+    this.#halves = [0, 0];
+    this.#windowAt = now;
+  }
+
+  /** Weighs some more logs. True: all are weighed, and a split would help. */
+  #weigh(): boolean {
+    const { raft, storage } = this.#parts;
+    const upTo = raft.state.lastIndex;
+    this.#weighing ??= { halves: [0, 0], after: null };
+    const { halves, after } = this.#weighing;
+    const names = storage.names({ prefix: "", after, limit: weighedMax, upTo });
+    for (const head of storage.heads(names, upTo))
+      if (holds(this.#slots, head.life))
+        halves[this.#halfOf(head.life)] += bytesInRows(head, storage.view(upTo));
+    this.#weighing = names.length < weighedMax ? null : { halves, after: names.at(-1) ?? null };
+    if (this.#weighing !== null) return false;
+    this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;
+    return isEven(halves);
+  }
+}
+
+/** The bytes of a log's records that are neither trimmed nor archived. */
+function bytesInRows({ life: { id, state }, tail }: LogHead, view: LogView): number {
+  const archived = state.archived > state.start ? view.batchAt(id, state.archived - 1) : null;
+  return tail.bytes - Math.max(state.trimmedBytes, archived?.bytes ?? 0);
+}

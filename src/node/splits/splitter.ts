@@ -1,0 +1,297 @@
+import { decide } from "../../core/log/decide.ts";
+import { deletion } from "../../core/log/decision.ts";
+import { GROUPS_LOG } from "../../core/log/limits.ts";
+import { clusterNameOf, groupNameAt, groupsMax, holds, maySplit, middleOf } from "../../core/log/slot.ts";
+import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../core/log/splits.ts";
+import { createCommand } from "../../core/log/state.ts";
+import type { Command, LogEntry } from "../../core/log/types.ts";
+import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../core/raft/configuration.ts";
+import type { Leader } from "../../core/raft/state.ts";
+import type { NodeId } from "../../core/raft/types.ts";
+import type { NodeOptions } from "../../protocol/platform/node-options.ts";
+import type { FoundAnswer, FoundRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
+import type { SplitStatus } from "../../protocol/transport/status.ts";
+import type { NodeParts } from "../host.ts";
+
+/** The most logs that one step of the clearing looks at. */
+const clearedMax = 100;
+
+/** What the splitter needs from its node. */
+interface SplitterParts extends NodeParts {
+  readonly identity: Identity;
+  /** Proposes an entry. False: the leader accepts no more. */
+  readonly propose: (entry: LogEntry) => boolean;
+}
+
+/** What the leader knows of a node of the new group. Times are on the clock of consensus. */
+interface Contact {
+  readonly id: NodeId;
+  isCalling: boolean;
+  /** Its last answer. Null: the last call got none, or no call has ended yet. */
+  answer: FoundAnswer | null;
+  /** When the last call began that the node answered with all rows up to that call. */
+  readyAt: number;
+  /** The most rows that it has reported, and when it first reported them. */
+  upTo: number;
+  movedAt: number;
+}
+
+function unknownContact(id: NodeId, now: number): Contact {
+  return { id, isCalling: false, answer: null, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
+}
+
+const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.state !== "pulling";
+
+/**
+ * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new group, and at last deletes the logs
+ * of the other group. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
+ */
+export class Splitter {
+  readonly #parts: SplitterParts;
+  readonly #options: NodeOptions;
+  /** The term, the split and the step that the fields below are for. */
+  #task = "";
+  #contacts: readonly Contact[] = [];
+  /** The members that the new group has added since its birth, as far as answers have named them. */
+  #added: Contact[] = [];
+  #beganAt = 0;
+  /** The last name that the clearing has looked at, and the entry that its next step waits for. */
+  #clearedTo: string | null = null;
+  #clearedIndex = 0;
+
+  constructor(parts: SplitterParts, options: NodeOptions) {
+    this.#parts = parts;
+    this.#options = options;
+  }
+
+  /** Whether a split is under way, so that the group must stay awake. */
+  get isBusy(): boolean {
+    return this.#open !== null || this.#parts.splits.uncleared !== null;
+  }
+
+  /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
+  get status(): SplitStatus | null {
+    const { splits } = this.#parts;
+    const split = this.#open ?? splits.uncleared;
+    if (split === null) return null;
+    const { at, regions, steps, timestamp: since } = split;
+    if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
+    const step = steps.split === NEVER ? "copying" : "founding";
+    const isDone = (one: Contact): boolean =>
+      step === "copying" ? this.#isReady(one) : this.#isFounded(one);
+    const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
+    return { at, regions, since, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
+  }
+
+  get #open(): Split | null {
+    return this.#parts.splits.openAt(this.#parts.raft.state.lastIndex);
+  }
+
+  /** Lets a leader that is awake plan a split. Returns the first slot of the new group, or why nothing was planned. */
+  plan(): number | SplitRefusal | "not-leader" {
+    const { raft, splits } = this.#parts;
+    const { role, lastIndex, configuration } = raft.state;
+    if (role.name !== "leader") return "not-leader";
+    if (this.isBusy) return "split-under-way";
+    const slots = splits.slotsAt(lastIndex);
+    if (!maySplit(slots, groupsMax)) return "too-many-groups";
+    if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
+    if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
+      return "members-silent";
+    // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
+    let at = middleOf(slots);
+    while (splits.all.some((split) => split.at === at)) at += 1;
+    if (at >= slots.until) return "too-many-groups";
+    const { voters } = configuration;
+    const regions = voters.map((id) => configuration.regions[id] ?? "");
+    const isTaken =
+      this.#carryOut(createCommand(GROUPS_LOG)) &&
+      this.#write(at, "planned", encodePlan({ regions, voters }));
+    return isTaken ? at : "not-leader";
+  }
+
+  /** Lets a leader that is awake cancel a split, unless its log has the step `split`. From that step on, a split only goes forward. */
+  cancel(at: number): number | SplitRefusal | "not-leader" {
+    const { raft, splits } = this.#parts;
+    const { role, commitIndex } = raft.state;
+    // Otherwise an earlier leader's step `split` may still be committed, and this node's log would deny it to a salvage.
+    if (role.name !== "leader" || commitIndex < role.termStart) return "not-leader";
+    if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
+    const split = this.#open;
+    if (split?.at !== at || split.steps.split !== NEVER) return "no-such-split";
+    return this.#write(at, "cancelled") ? at : "not-leader";
+  }
+
+  /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
+  review(isAlarm: boolean): void {
+    const { raft, splits, now } = this.#parts;
+    const { role, sleepMark, commitIndex } = raft.state;
+    // A group that was born asleep has logs to clear. Its alarm wakes it for that.
+    if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
+    raft.wake(now());
+    if (sleepMark !== null) return;
+    const split = this.#open ?? splits.uncleared;
+    const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
+    if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;
+    const isNew = this.#begin(split);
+    if (split !== this.#open) this.#clear(split);
+    else if (!this.#advance(split, role) && (isAlarm || isNew))
+      for (const contact of this.#toCall(split)) this.#call(split, contact);
+  }
+
+  #taskOf(split: Split): string {
+    return `${this.#parts.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
+  }
+
+  /** Forgets what was known for an earlier term or step. False: it is still the same one. */
+  #begin(split: Split): boolean {
+    if (this.#task === this.#taskOf(split)) return false;
+    const now = this.#parts.now();
+    this.#task = this.#taskOf(split);
+    this.#contacts = split.regions.map((_, at) => unknownContact(at + 1, now));
+    this.#added = [];
+    this.#beganAt = now;
+    this.#clearedTo = null;
+    this.#clearedIndex = 0;
+    return true;
+  }
+
+  /** Writes the next step, if it is due. */
+  #advance(split: Split, leader: Leader): boolean {
+    const step = this.#nextStep(split, leader);
+    if (step !== "split") return step !== null && this.#write(split.at, step);
+    const first = Math.max(0, split.voters.indexOf(this.#parts.raft.state.id)) + 1;
+    return this.#write(split.at, step, encodeStep(first));
+  }
+
+  #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
+    const contacts = this.#contacts;
+    if (split.steps.split !== NEVER)
+      return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
+    // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
+    if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
+    // A faulty member is replaced only after the split, and it may never hold the plan.
+    if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
+    // A salvage finds the new group through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
+    // An entry of this term has replaced any such step.
+    const needed = Math.max(split.steps.planned, termStart);
+    const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
+    if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
+    // A node that has all rows gets no more while the group is idle, but it is not stuck.
+    const times = isKnown
+      ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
+      : [this.#beganAt];
+    const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
+    return isStuck || contacts.some(hasEnded) ? "cancelled" : null;
+  }
+
+  /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
+  #isReady({ readyAt }: Contact): boolean {
+    return this.#parts.now() - readyAt < this.#options.electionTimeoutMs;
+  }
+
+  /** Whether a node needs no more rows: it is born, or its group has replaced it. */
+  #isFounded({ id, answer }: Contact): boolean {
+    const isReplaced = this.#members.some((members) => !members.includes(id));
+    return isReplaced || answer?.state === "born";
+  }
+
+  /** The members of the new group: one list for each node whose last answer has named them. */
+  get #members(): readonly (readonly NodeId[])[] {
+    return [...this.#contacts, ...this.#added].flatMap(({ answer }) =>
+      answer?.members ? [answer.members] : [],
+    );
+  }
+
+  /**
+   * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one knows that a first node was
+   * replaced. Only a call before the step `split` founds a node, so added ones are called only after it.
+   */
+  #toCall({ steps, regions }: Split): readonly Contact[] {
+    if (steps.split === NEVER) return this.#contacts;
+    for (const id of this.#members.flat())
+      if (id > regions.length && !this.#added.some((one) => one.id === id))
+        this.#added.push(unknownContact(id, this.#parts.now()));
+    return [...this.#contacts, ...this.#added];
+  }
+
+  #call(split: Split, contact: Contact): void {
+    if (contact.isCalling) return;
+    const { host, enter, now } = this.#parts;
+    const request = this.#callFor(split, contact.id);
+    const { cluster, id, region } = request.identity;
+    const calledAt = now();
+    contact.isCalling = true;
+    host.ask({ cluster, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
+      enter(() => {
+        contact.isCalling = false;
+        contact.answer = answer?.kind === "found" ? answer : null;
+        if (
+          contact.answer?.state === "born" &&
+          this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
+        )
+          // The new group must replace a node that will never be born. If that is its first leader, nothing else wakes it.
+          host.ask(
+            { cluster, id, region },
+            { kind: "read-index" },
+            this.#options.electionTimeoutMs,
+            () => {},
+          );
+        const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
+        if (upTo >= request.index) contact.readyAt = calledAt;
+        if (upTo <= contact.upTo) return;
+        contact.upTo = upTo;
+        contact.movedAt = now();
+      }),
+    );
+  }
+
+  #callFor(split: Split, id: NodeId): FoundRequest {
+    const { at, regions, steps } = split;
+    const { cluster: group, groups } = this.#parts.identity;
+    const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
+    const own = bootstrapIdentity(groupNameAt(clusterNameOf(group), at), id, regions);
+    const isSplit = steps.split !== NEVER;
+    // No checksum shows that a member has lost a row. So no follower is copied twice.
+    const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
+    const members = votersIn(configuration).toSorted(
+      (a, b) => Number(b.id === source) - Number(a.id === source),
+    );
+    const origin = { group, index: steps.planned, members };
+    const identity = { ...own, ...(groups !== undefined && { groups }), origin };
+    return { kind: "found", identity, members, index: isSplit ? steps.split : commitIndex, isSplit };
+  }
+
+  /**
+   * Deletes some logs of the other group. Compaction then removes their rows. The row of each deletion stays, and leads requests for
+   * its name to the log's slot.
+   */
+  #clear({ at }: Split): void {
+    const { raft, storage, splits, host, enter, propose } = this.#parts;
+    const { lastIndex: upTo, commitIndex } = raft.state;
+    if (commitIndex < this.#clearedIndex) return;
+    const names = storage.names({ prefix: "", after: this.#clearedTo, limit: clearedMax, upTo });
+    const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
+    for (const head of storage.heads(names, upTo))
+      if (!holds(slots, head.life) && !propose(deletion({ ...head, view, now: host.now() }))) return;
+    this.#clearedTo = names.at(-1) ?? this.#clearedTo;
+    this.#clearedIndex = raft.state.lastIndex;
+    if (names.length < clearedMax) this.#write(at, "cleared");
+    if (names.length === clearedMax && this.#clearedIndex === commitIndex)
+      host.after(0, () => enter(() => {}));
+  }
+
+  #write(at: number, step: Step, value = encodeStep()): boolean {
+    const key = stepKey(at, step);
+    return this.#carryOut({ kind: "document", name: GROUPS_LOG, key, value, expectedVersion: 0 });
+  }
+
+  /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
+  #carryOut(command: Command): boolean {
+    const { raft, storage, host, propose } = this.#parts;
+    // If a damaged column hides a step, the decision would write that step again.
+    storage.steps();
+    const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
+    return decision.kind === "answer" || propose(decision.entry);
+  }
+}

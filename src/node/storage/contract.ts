@@ -1,0 +1,228 @@
+import type { LogId, Seq } from "../../core/log/types.ts";
+import type { Document, Life, LogView, Tail } from "../../core/log/view.ts";
+import type { Identity, Phase } from "../../core/raft/configuration.ts";
+import type { Persist } from "../../core/raft/ready.ts";
+import type {
+  Entry,
+  HardState,
+  Index,
+  LogReader,
+  SleepMark,
+  SnapshotMark,
+  Term,
+} from "../../core/raft/types.ts";
+
+/**
+ * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches the disk
+ * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
+ *
+ * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
+ * and `deadBytes` don't, because they only say where to look, and `keys`, which only counts.
+ */
+export interface Storage extends LogReader {
+  /**
+   * Null for a node that was never bootstrapped. Writes nothing. It checks the node's own row and the last entries, unless the
+   * storage is marked as damaged.
+   */
+  load(): Boot | null;
+  /**
+   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition the runtime
+   * may not know. Then only a write shows that this instance is old (decision 21).
+   */
+  assertCurrent(): void;
+  /** Bytes in use. What was removed does not count. */
+  size(): number;
+  /** Creates the schema and writes the identity, as `prepared`. Only on a node that `load`s as null. */
+  prepare(identity: Identity): void;
+  /** From `prepared` to `started`. */
+  start(): void;
+  /** Stores `Boot.damage`, for good. */
+  markDamaged(reason: string): void;
+  /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
+  transaction<T>(body: () => T): T;
+  /** Writes the hard state, the sleep mark, the truncation, the snapshot and the entries, in that order. */
+  write(persist: Write): void;
+  /**
+   * Removes dead rows up to the snapshot's mark: `rowsMax` of them or a few more. False: there may be more. Reads as of the
+   * mark or later give the same results as before.
+   */
+  removeDead(rowsMax: number): boolean;
+  /**
+   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. Returns the index
+   * up to which they are checked.
+   */
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
+  /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
+  placeOf(index: Index): RowPlace | null;
+  /**
+   * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
+   * enough states and documents are replaced.
+   */
+  lastFreeing(after: Index, upTo: Index): Index | null;
+  /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
+  deadBytes(upTo: Index): number;
+  /** The state of all logs as of the entry `upTo`, which need not be committed. */
+  view(upTo: Index): LogView;
+  /** The entries with the batches of one log, in order. Batches that are in volumes are left out. */
+  batchEntries(range: BatchRange): readonly Entry[];
+  /** Whether any log has volumes, committed or not. */
+  hasVolumes(): boolean;
+  /** Names of the logs that exist, in code point order. */
+  names(range: NameRange): readonly string[];
+  /** Like `names`, but only for the newest `limit` forks of a log. */
+  forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
+  /** The newest lives of these names, deleted or not, with their ends. Names that no log ever had are left out. */
+  heads(names: readonly string[], upTo: Index): readonly LogHead[];
+  /** The newest lives of all names in a range, deleted or not, in code point order. */
+  holdings(range: NameRange): readonly Holding[];
+  /** Documents of one log, in code point order of their keys. */
+  documents(range: DocumentRange): readonly Document[];
+  /** Like `documents`, but only the keys, and also those of removed documents. */
+  keys(range: DocumentRange): readonly string[];
+  /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
+  steps(): readonly Document[];
+  /**
+   * The lives that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
+   * the previous life of its name, which may have expired without an entry.
+   */
+  touched(after: Index, upTo: Index): readonly LogId[];
+  /** Like `touched`, but only lives that have ended, or whose records were trimmed, deleted or archived. */
+  freed(after: Index, upTo: Index): readonly LogId[];
+  /** Logs that may expire or have a retention, in the order of their last change of state, after index `after`. */
+  swept(after: Index, limit: number, upTo: Index): readonly Life[];
+}
+
+/** Everything that a node needs to resume after a restart. */
+export interface Boot {
+  readonly identity: Identity;
+  readonly phase: Phase;
+  readonly hardState: HardState;
+  /** Null for a node that is awake. */
+  readonly sleepMark: SleepMark | null;
+  /** The notes that were written with the sleep mark. */
+  readonly notes?: string;
+  /** What the node has found wrong with its storage. It must take no part, and the other fields may be wrong too. */
+  readonly damage?: string;
+  readonly lastIndex: Index;
+  readonly lastTerm: Term;
+  readonly snapshot: SnapshotMark;
+}
+
+/** The writes that consensus asks for, and the notes that the node keeps with a sleep mark. */
+export interface Write extends Persist {
+  readonly notes?: string;
+}
+
+/** Batches of one log. Only their records at or after `from` count towards `recordsMax`. */
+export interface BatchRange extends Room {
+  readonly log: LogId;
+  /** The first batch is the one that holds this record. */
+  readonly from: Seq;
+  /** Batches that begin at or after this record are left out. */
+  readonly until: Seq;
+  /** Only entries up to here. */
+  readonly upTo: Index;
+}
+
+export interface NameRange {
+  readonly prefix: string;
+  /** Only names after this one; null for all. */
+  readonly after: string | null;
+  readonly limit: number;
+  readonly upTo: Index;
+}
+
+/** A life of a name, and its end. */
+export interface LogHead {
+  readonly life: Life;
+  readonly tail: Tail;
+}
+
+/** The newest life of a name, with its documents and forks, which take room too. */
+export interface Holding extends LogHead {
+  /** How many keys of documents have rows. A removed document keeps a row. */
+  readonly documents: number;
+  /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
+  readonly appSnapshotBytes: number;
+  /** The sum of `producerBytes` over the batches that this node keeps only for their producers. */
+  readonly producerBytes: number;
+  /** Whether `LogView.forksOf` finds any. */
+  readonly hasForks: boolean;
+}
+
+/** A range of the keys of one log's documents. */
+export interface DocumentRange extends NameRange {
+  readonly log: LogId;
+  /** Called for each removed document whose row had to be read. */
+  readonly onRemoved?: () => void;
+}
+
+/** What a row belongs to. */
+export interface RowPlace {
+  /** The name of its log. */
+  readonly name: string;
+}
+
+/**
+ * - `damaged`: a checksum is wrong, or the Raft log has a gap. The node takes no further part.
+ * - `unreadable`: a query did not find the rows that it needs. No checksum shows that the fault is this node's, so only the query fails.
+ * - `newer-schema`: a later version wrote the rows.
+ * - `misuse`: the caller asked for something impossible, and nothing was written.
+ */
+export type StorageFault = "damaged" | "unreadable" | "newer-schema" | "misuse";
+
+/** A storage holds something impossible, or was asked for something impossible. */
+export class StorageError extends Error {
+  readonly fault: StorageFault;
+  /** The index of the entry at fault, if there is one. */
+  readonly index: Index | null;
+
+  constructor(fault: StorageFault, message: string, index: Index | null = null, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "StorageError";
+    this.fault = fault;
+    this.index = index;
+  }
+}
+
+export const damagedRow = (index: Index): StorageError =>
+  new StorageError("damaged", `entry ${index} is damaged`, index);
+
+/** Whether an error is a `StorageError` with this fault. */
+export const isFault = (error: unknown, fault: StorageFault): error is StorageError =>
+  error instanceof StorageError && error.fault === fault;
+
+/** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
+export interface Room {
+  /** Stop once this many records are covered. */
+  readonly recordsMax: number;
+  /** Stop before the item that exceeds this many encoded bytes. */
+  readonly bytesMax: number;
+  /** The answer has items already, so nothing needs to be added. */
+  readonly mayBeEmpty?: boolean;
+}
+
+/** The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than needed. */
+export function takeWithin<T>(
+  items: Iterable<T>,
+  { recordsMax, bytesMax, mayBeEmpty = false }: Room,
+  extentOf: (item: T) => { readonly records: number; readonly bytes: number },
+): T[] {
+  const taken: T[] = [];
+  let recordsSum = 0;
+  let bytesSum = 0;
+  for (const item of items) {
+    const { records, bytes } = extentOf(item);
+    bytesSum += bytes;
+    if ((mayBeEmpty || taken.length > 0) && bytesSum > bytesMax) break;
+    taken.push(item);
+    recordsSum += records;
+    if (recordsSum >= recordsMax) break;
+  }
+  return taken;
+}
+
+/** How many records of a batch are at or after `from`. */
+export function recordsFrom(from: number, batch: { readonly start: number; readonly count: number }): number {
+  return batch.start + batch.count - Math.max(batch.start, from);
+}

@@ -1,0 +1,167 @@
+import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
+import type { LogId } from "../../core/log/types.ts";
+import { firstNeeded, isHeld, type Life, type LogView } from "../../core/log/view.ts";
+import type { Index, SnapshotMark } from "../../core/raft/types.ts";
+import type { CompactedRows, Milestone, StateChange } from "./sqlite-dead.ts";
+
+/** What the steps of one `removeDeadRows` share. */
+interface Judgement {
+  readonly rows: CompactedRows;
+  /** As of the snapshot's mark. */
+  readonly view: LogView;
+  /** The rows up to here may have come in a snapshot, without rows that were dead at the sender. */
+  readonly readableIndex: Index;
+  /** The results of `firstNeeded` so far. Each call looks at all forks of its log, and many rows may ask about the same log. */
+  readonly needed: Map<LogId, number>;
+  /** The same for `isHeld`. */
+  readonly held: Map<LogId, boolean>;
+}
+
+/**
+ * Removes the rows that are dead as of the snapshot's mark. `view` is as of that mark too. These rows are dead:
+ * - no-ops;
+ * - configurations, states and documents that later ones replace (a batch that came with a state stays);
+ * - batches that are in volumes;
+ * - batches and volumes that are trimmed or belong to deleted logs, unless a fork reads them;
+ * - all lives of a name except the newest (the end of the newest stays, because the next life continues there);
+ * - lives that a snapshot left without a state, once all rows up to `readableIndex` are judged.
+ *
+ * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
+ * all rows are judged.
+ */
+export function removeDeadRows(
+  rows: CompactedRows,
+  view: LogView,
+  judgedIndex: Index,
+  { index: upTo, readableIndex }: Pick<SnapshotMark, "index" | "readableIndex">,
+  rowsMax: number,
+): Index {
+  let room = rowsMax;
+  let judged = judgedIndex;
+  const judgement: Judgement = { rows, view, readableIndex, needed: new Map(), held: new Map() };
+  while (room > 0) {
+    const row = rows.next(judged, upTo);
+    if (judged < readableIndex && (row?.index ?? upTo) >= readableIndex) {
+      room -= removeStrays(rows, room);
+      if (room === 0) return judged;
+    }
+    if (row === null) return upTo;
+    const removed = removeDeadBy(judgement, row, room);
+    // The row may have made more rows dead, so the next call judges it again.
+    if (removed >= room) return judged;
+    judged = row.index;
+    room -= removed + 1;
+  }
+  return judged;
+}
+
+/**
+ * The segments of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
+ * early segment has rows of a life that later segments do not mention.
+ */
+function removeStrays(rows: CompactedRows, rowsMax: number): number {
+  let removed = 0;
+  for (const life of rows.strays(rowsMax))
+    if (removed < rowsMax) removed += rows.removeLife(life, rowsMax - removed);
+  return removed;
+}
+
+/** Removes the rows that `row` made dead, up to `rowsMax` of them. */
+function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): number {
+  const { rows } = judgement;
+  switch (row.kind) {
+    case "noop":
+      rows.remove(row.index);
+      return 1;
+    case "configuration":
+      return removeOne(rows, rows.configurationBefore(row.index));
+    case "create":
+      return removeLivesBefore(judgement, row.name, row.index, rowsMax);
+    case "alter":
+    case "trim":
+    case "delete":
+    case "archive":
+      return removeBeforeState(judgement, row, rowsMax);
+    case "document":
+      return removeOne(rows, rows.documentBefore(row.log, row.key, row.index));
+  }
+}
+
+/**
+ * Removes the previous state, and also earlier lives and trimmed records. The sender of a snapshot may have removed the row
+ * that began or trimmed this life. Then this node never judged that row.
+ */
+function removeBeforeState(
+  judgement: Judgement,
+  { kind, log, name, index, timestamp }: StateChange,
+  rowsMax: number,
+): number {
+  const { rows, view, readableIndex } = judgement;
+  const before = rows.stateBefore(log, index);
+  if (before !== null) rows.retire(before);
+  let removed = before === null ? 0 : 1;
+  if (removed < rowsMax) removed += removeLivesBefore(judgement, name, log, rowsMax - removed);
+  if (kind === "archive" && removed < rowsMax) removed += removeArchived(judgement, log, rowsMax - removed);
+  if (removed >= rowsMax) return removed;
+  const life = view.lifeOf(log);
+  // The row of a volume may also hold the state. Then the row stays, although the volume's records are trimmed.
+  const mayBeLeft = isTrimmed(life) && (index <= readableIndex || life.state.archived > 0);
+  if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
+  return removed + reap(judgement, log, timestamp, rowsMax - removed);
+}
+
+/**
+ * Removes the batches of a log that are in its volumes. Their producers stay known: the records are still in the log, so a
+ * retry must not store them again.
+ */
+function removeArchived({ rows, view }: Judgement, log: LogId, rowsMax: number): number {
+  const life = view.lifeOf(log);
+  if (life === null) return 0;
+  const { archived: until } = life.state;
+  return rows.removeBatches({ log, until, stateIndex: life.index, producersBefore: 0 }, rowsMax);
+}
+
+/** A fork always counts as trimmed, because its state does not show whether it was trimmed. */
+function isTrimmed(life: Life | null): life is Life {
+  return life !== null && (life.state.fork !== null || life.state.earliest > life.state.start);
+}
+
+/** Removes a replaced row. There is at most one, because each row removed the one before it. */
+function removeOne(rows: CompactedRows, index: Index | null): number {
+  if (index === null) return 0;
+  rows.remove(index);
+  return 1;
+}
+
+function removeLivesBefore(judgement: Judgement, name: string, index: Index, rowsMax: number): number {
+  const { rows, view } = judgement;
+  let removed = 0;
+  let life = rows.lifeBefore(name, index);
+  while (life !== null && removed < rowsMax) {
+    // Reap the source first, while the life's rows still name it. The life counts as over even before its rows are removed.
+    const source = view.lifeOf(life)?.state.fork?.source ?? null;
+    if (source !== null) removed += reap(judgement, source, 0, rowsMax - removed);
+    if (removed < rowsMax) removed += rows.removeLife(life, rowsMax - removed);
+    life = rows.lifeBefore(name, index);
+  }
+  return removed;
+}
+
+/** Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been their last reader. */
+function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): number {
+  const { rows, view } = judgement;
+  const life = view.lifeOf(log);
+  if (life === null) return 0;
+  const until = firstNeeded(log, view, judgement.needed);
+  const isOver = until === Number.POSITIVE_INFINITY;
+  const producersBefore = isOver ? until : now - PRODUCER_MEMORY_MS;
+  const unread = { log, until, stateIndex: life.index, producersBefore };
+  let removed = rows.removeBatches(unread, rowsMax);
+  if (removed < rowsMax) removed += rows.removeVolumes(unread, rowsMax - removed);
+  if (isOver && removed < rowsMax) removed += rows.removeDocuments(log, rowsMax - removed);
+  const source = life.state.fork?.source ?? null;
+  if (source === null || removed >= rowsMax) return removed;
+  // Without this, each query about the source would look at all forks that it ever had.
+  if (isOver && !isHeld(log, view, judgement.held)) rows.detach(log);
+  return removed + reap(judgement, source, now, rowsMax - removed);
+}

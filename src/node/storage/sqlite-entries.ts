@@ -1,0 +1,129 @@
+import { batchOf } from "../../core/log/entry-codec.ts";
+import { encodeLogState } from "../../core/log/state-codec.ts";
+import type { LogEntry, LogState } from "../../core/log/types.ts";
+import { isIntact } from "../../core/raft/messages.ts";
+import type { Entry, Index } from "../../core/raft/types.ts";
+import { damagedRow } from "./contract.ts";
+import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
+import { PLAIN, ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
+import { lastRowOfDocument } from "./schema.ts";
+import {
+  type Columns,
+  hasIntactHeader,
+  headerColumns,
+  headerLength,
+  insertRow,
+  rowsOf,
+} from "./sqlite-header.ts";
+
+/** The columns that `toEntry` needs, in its order. */
+export const entryColumns = `${headerColumns}, data`;
+
+/** `logged` is what `toLogEntry` gives for the entry. */
+export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): void {
+  const { index: idx, term, kind, checksum, data } = entry;
+  const columns: Columns = logged === null ? { kind: kind as RowKind } : columnsOf(sql, logged, idx);
+  Object.assign(columns, { idx, term, checksum });
+  if (columns.kind !== PLAIN && columns.frees !== 1) Object.assign(columns, countObsolete(sql, columns));
+  insertRow(sql, columns, data);
+}
+
+/**
+ * Replaced states and documents call for compaction once they take this many bytes. Not each of them does, because a compaction costs
+ * writes, and drops the tail that slow followers need.
+ */
+const obsoleteBytesMax = 262_144;
+
+/** Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves the next compaction. */
+function countObsolete(sql: Sql, row: Columns): Columns {
+  const last = `SELECT obsolete FROM entries WHERE kind <> '${PLAIN}' ORDER BY idx DESC LIMIT 1`;
+  const obsolete = (firstValue<number>(sql, last) ?? 0) + replacedBytes(sql, row);
+  return obsolete < obsoleteBytesMax ? { obsolete } : { frees: 1 };
+}
+
+/** About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and its indexes. */
+function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = null, state }: Columns): number {
+  // States are small, so the size of the new one stands for that of the old one.
+  if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
+  if (key === null) return 0;
+  const query = `
+    SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+  return firstValue<number>(sql, query, log, key, idx) ?? 0;
+}
+
+/** The columns that repeat values of the entry's data, so that logs can be found by them. */
+function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
+  const kind = logged.kind === "alter" && logged.trims ? "trim" : logged.kind;
+  const batch = batchOf(logged);
+  const { name = null, state = null } = logged.kind === "append" || logged.kind === "document" ? {} : logged;
+  const producer = "producer" in logged ? logged.producer : null;
+  const document = logged.kind === "document" ? logged : null;
+  return {
+    kind,
+    log: logged.kind === "create" ? index : logged.log,
+    start: logged.start,
+    count: batch?.count ?? 0,
+    bytes: logged.bytes + (batch?.records.length ?? 0),
+    timestamp: logged.timestamp,
+    name,
+    key: document?.key ?? null,
+    producer: producer?.id ?? null,
+    producer_epoch: producer?.epoch ?? null,
+    producer_seq: producer?.seq ?? null,
+    source: state?.fork?.source ?? null,
+    until: logged.kind === "archive" ? logged.volume.until : null,
+    swept: state !== null && traitsOf(kind).life !== "ends" && needsSweeps(state) ? 1 : null,
+    frees: mayFree(sql, kind, name) ? 1 : null,
+    removes: document?.value === null ? 1 : null,
+    state: state && encodeLogState(state),
+  };
+}
+
+/** Whether sweeps must check a log now and then, because it may expire or has a retention. */
+function needsSweeps({ ttlSeconds, expiresAt, retention: { ageMs, bytes, records } }: LogState): boolean {
+  return [ttlSeconds, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
+}
+
+/** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired life. */
+function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
+  const traits = traitsOf(kind);
+  if (traits.life !== "begins") return traits.frees;
+  return firstValue(sql, "SELECT 1 FROM entries WHERE name = ? LIMIT 1", name) !== null;
+}
+
+/** The last index of the Raft log. A snapshot leaves out dead rows, so the snapshot's index may be beyond the last row. */
+export function readLastIndex(sql: Sql): number {
+  const query = `SELECT max(coalesce((SELECT max(idx) FROM entries), 0),
+                            coalesce((SELECT snapshot_index FROM node), 0)) AS last`;
+  return sql.exec<{ last: number }>(query).one().last;
+}
+
+/** The entries of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged row. */
+export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Entry[] {
+  return rowsOf(sql, `SELECT ${entryColumns} FROM entries ${clauses}`, ...bindings).map(toEntry);
+}
+
+/**
+ * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One query is not enough:
+ * a half-read cursor keeps the table locked, and reading it to its end could need too much memory. The window function yields
+ * rows in order as it goes, so SQLite stops at the first row that does not fit.
+ */
+export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): Index {
+  const query = `
+    SELECT idx - 1 FROM (
+      SELECT idx, sum(length(data)) OVER before AS bytes, count(*) OVER before AS place
+      FROM entries WHERE idx BETWEEN ?1 AND ?2
+      WINDOW before AS (ORDER BY idx ROWS UNBOUNDED PRECEDING)
+    ) WHERE (bytes > ?3 OR place > ?4) AND place > 1 LIMIT 1`;
+  return firstValue<Index>(sql, query, from, to, bytesMax, countMax) ?? to;
+}
+
+/** The entry of a row with `entryColumns`. Throws `StorageError` unless the row is as it was written. */
+export function toEntry(row: readonly SqlValue[]): Entry {
+  const [index, term, kind, checksum] = row as [Index, number, RowKind, number];
+  if (!hasIntactHeader(row)) throw damagedRow(index);
+  const data = new Uint8Array(row[headerLength] as ArrayBuffer);
+  const entry = { index, term, kind: traitsOf(kind).entry, data, checksum };
+  if (!isIntact(entry)) throw damagedRow(index);
+  return entry;
+}

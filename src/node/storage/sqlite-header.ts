@@ -1,0 +1,125 @@
+import table from "crc-32/crc32c.js";
+import type { LogId, Seq } from "../../core/log/types.ts";
+import { crc32c } from "../../core/raft/crc32c.ts";
+import type { Index, Term } from "../../core/raft/types.ts";
+import { damagedRow } from "./contract.ts";
+import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
+import type { RowKind } from "./row.ts";
+
+/**
+ * All columns of a row of `entries` but its data; `schema.ts` explains them. A header has a checksum of its own, so a node can
+ * trust a term or the end of a log without reading a large batch. In a no-op or a configuration, the columns of logs are null.
+ */
+export interface Header {
+  readonly idx: Index;
+  readonly term: Term;
+  readonly kind: RowKind;
+  /** The checksum of the entry, which covers the data. */
+  readonly checksum: number;
+  readonly log: LogId;
+  readonly start: Seq;
+  readonly count: number;
+  readonly bytes: number;
+  readonly timestamp: number;
+  readonly name: string | null;
+  readonly key: string | null;
+  readonly producer: string | null;
+  readonly producer_epoch: number;
+  readonly producer_seq: number;
+  readonly source: LogId | null;
+  readonly until: Seq | null;
+  readonly swept: number | null;
+  readonly frees: 1 | null;
+  readonly obsolete: number | null;
+  readonly removes: 1 | null;
+  readonly state: ArrayBuffer | Uint8Array | null;
+}
+
+/** Values for some columns of a header. */
+export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
+
+/** The columns of a `Header` but `state`, which is a blob. */
+const scalars = [
+  ...["idx", "term", "kind", "checksum", "log", "start", "count", "bytes", "timestamp", "name", "key"],
+  ...["producer", "producer_epoch", "producer_seq", "source", "until", "swept"],
+  ...["frees", "obsolete", "removes"],
+] as readonly Exclude<keyof Header, "state">[];
+
+/** The columns that `toHeader` needs, in its order. */
+export const headerColumns = [...scalars, "state", "header_checksum"].join(", ");
+
+/** How many these are. */
+export const headerLength = scalars.length + 2;
+
+/** All checksums share this buffer: a new buffer costs more than the checksum. */
+const words = new Float64Array(32);
+const wordBytes = new Uint8Array(words.buffer);
+
+/** CRC-32C over the first `length` of at most 32 values: whole numbers, texts and nulls. `before` is as for `crc32c`. */
+export function checksumOfValues(values: readonly unknown[], length = values.length, before = 0): number {
+  for (let at = 0; at < length; at += 1) words[at] = wordOf(values[at]);
+  return crc32c(wordBytes.subarray(0, length * words.BYTES_PER_ELEMENT), before);
+}
+
+/** Texts and null get fractions, which no column has. SQLite has no −0. */
+function wordOf(value: unknown): number {
+  if (typeof value === "number") return value + 0;
+  return typeof value === "string" ? table.str(value) + 0.5 : 0.25;
+}
+
+function checksumOf(values: readonly unknown[], state: Header["state"]): number {
+  return checksumOfValues(values, scalars.length, state === null ? 0 : crc32c(new Uint8Array(state)));
+}
+
+/** Whether a row that begins with `headerColumns` has the header that was written. */
+export function hasIntactHeader(row: readonly SqlValue[]): boolean {
+  const { length } = scalars;
+  return checksumOf(row, row[length] as Header["state"]) === row[length + 1];
+}
+
+/** The header of a row that begins with `headerColumns`. Throws `StorageError` if it is damaged. */
+export function toHeader(row: readonly SqlValue[]): Header {
+  if (!hasIntactHeader(row)) throw damagedRow(row[0] as Index);
+  const header: Record<string, SqlValue | undefined> = { state: row[scalars.length] };
+  for (const [at, name] of scalars.entries()) header[name] = row[at];
+  return header as unknown as Header;
+}
+
+/** All rows of a statement. They are read to their end before any is checked, because a half-read cursor keeps its table locked. */
+export const rowsOf = (sql: Sql, query: string, ...bindings: readonly Binding[]): SqlValue[][] =>
+  Array.from(sql.exec(query, ...bindings).raw());
+
+/** The headers of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged one. */
+export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header[] {
+  return rowsOf(sql, `SELECT ${headerColumns} FROM entries ${clauses}`, ...bindings).map(toHeader);
+}
+
+/** As `readHeaders`, for at most one row. */
+export const readHeader = (sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header | null =>
+  readHeaders(sql, clauses, ...bindings)[0] ?? null;
+
+const insert = `INSERT INTO entries (${headerColumns}, data) VALUES (${"?, ".repeat(headerLength)}?)`;
+
+/** Writes a new row. The columns that are left out are null. */
+export function insertRow(sql: Sql, columns: Columns, data: Uint8Array): void {
+  const values = scalars.map((name) => columns[name] ?? null);
+  const { state = null } = columns;
+  const stored = values.map((value) => (typeof value === "string" ? asStored(sql, value) : value));
+  sql.exec(insert, ...values, state, checksumOf(stored, state), data);
+}
+
+/**
+ * A text as SQLite gives it back. A NUL or half of a surrogate pair may change on the way. Every member would then take the row for
+ * damaged, so one odd name could stop a group.
+ */
+const asStored = (sql: Sql, text: string): SqlValue =>
+  /^[ -~]*$/.test(text) ? text : firstValue(sql, "SELECT ?", text);
+
+/** Changes a row whose header was checked, so that the new checksum hides no damage. */
+export function updateRow(sql: Sql, header: Header, changes: Columns, data?: Uint8Array): void {
+  const changed = { ...header, ...changes };
+  const values = scalars.map((name) => changed[name]);
+  const written = { ...changes, ...(data && { data }), header_checksum: checksumOf(values, changed.state) };
+  const assignments = Object.keys(written).map((name) => `${name} = ?`);
+  sql.exec(`UPDATE entries SET ${assignments} WHERE idx = ?`, ...Object.values(written), header.idx);
+}

@@ -1,0 +1,157 @@
+import type { Identity, Phase } from "../../core/raft/configuration.ts";
+import type { HardState, Index, NodeId, SleepMark, SnapshotMark } from "../../core/raft/types.ts";
+import { type Boot, StorageError } from "./contract.ts";
+import { firstRow, type Sql } from "./database.ts";
+import {
+  checksumOfValues,
+  hasIntactHeader,
+  headerColumns,
+  readHeaders,
+  rowsOf,
+  toHeader,
+} from "./sqlite-header.ts";
+
+/** How many of the last rows are checked at start. */
+const checkedRows = 256;
+/** A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each request. */
+const checkedRowsAsleep = 8;
+
+/** The columns of the table `node` that its checksum covers. */
+interface NodeColumns {
+  readonly identity: string;
+  readonly phase: Phase;
+  readonly current_term: number;
+  readonly voted_for: NodeId | null;
+  readonly sleep_term: number | null;
+  readonly sleep_leader: NodeId | null;
+  readonly sleep_index: Index | null;
+  readonly sleep_round: number | null;
+  readonly sleep_notes: string | null;
+  readonly sleep_absent: string | null;
+  readonly snapshot_index: Index;
+  readonly snapshot_term: number;
+  readonly readable_index: Index;
+  readonly judged_index: Index;
+  readonly step_sum: number;
+  readonly is_removed: number;
+}
+
+interface NodeRow extends NodeColumns {
+  readonly checksum: number;
+  readonly damage: string | null;
+}
+
+const checksumOf = ({ checksum: _, damage: _damage, ...columns }: NodeRow): number =>
+  checksumOfValues(Object.values(columns));
+
+export function insertNode(sql: Sql, identity: Identity): void {
+  const columns = "one, identity, phase, current_term";
+  sql.exec(`INSERT INTO node (${columns}) VALUES (1, ?, 'prepared', 0)`, JSON.stringify(identity));
+  sql.exec("UPDATE node SET checksum = ?", checksumOf(readUnchecked(sql)));
+}
+
+function readUnchecked(sql: Sql): NodeRow {
+  const row = firstRow<NodeRow>(sql, "SELECT * FROM node");
+  if (row === null) throw damaged("the node has a schema and no identity");
+  return row;
+}
+
+/** The node's own row. Throws `StorageError` if it is damaged. */
+export const readNode = (sql: Sql): NodeColumns => checked(readUnchecked(sql));
+
+function checked(row: NodeRow): NodeRow {
+  if (checksumOf(row) !== row.checksum) throw damaged("the row with the node's term and vote is damaged");
+  return row;
+}
+
+/** Changes the node's own row. The row is checked first, so that the new checksum hides no damage. */
+export function updateNode(sql: Sql, changes: Partial<NodeColumns>): void {
+  const checksum = checksumOf({ ...checked(readUnchecked(sql)), ...changes });
+  const assignments = Object.keys(changes).map((name) => `${name} = ?`);
+  sql.exec(`UPDATE node SET ${assignments}, checksum = ?`, ...Object.values(changes), checksum);
+}
+
+export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: HardState): void {
+  updateNode(sql, { current_term: currentTerm, voted_for: votedFor, ...(isRemoved && { is_removed: 1 }) });
+}
+
+export function updateSleep(sql: Sql, sleep: SleepMark | "awake", notes: string | null): void {
+  const mark: Partial<SleepMark> = sleep === "awake" ? {} : sleep;
+  updateNode(sql, {
+    sleep_term: mark.term ?? null,
+    sleep_leader: mark.leader ?? null,
+    sleep_index: mark.index ?? null,
+    sleep_round: mark.round ?? null,
+    sleep_absent: mark.absent?.join() ?? null,
+    sleep_notes: notes,
+  });
+}
+
+export function updateSnapshot(sql: Sql, { index, term, readableIndex }: SnapshotMark): void {
+  updateNode(sql, { snapshot_index: index, snapshot_term: term, readable_index: readableIndex });
+}
+
+/** As `Storage.load`, for a node that has a schema. */
+export function readBoot(sql: Sql): Boot {
+  const row = readUnchecked(sql);
+  const { phase, current_term: currentTerm, voted_for: votedFor, sleep_notes: notes } = row;
+  const identity = parseJson<Identity>(row.identity, "the identity");
+  const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
+  const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
+  const { lastIndex, lastTerm } = readEnd(sql, snapshot);
+  const sleepMark = sleepMarkInForce(row, lastIndex);
+  const noted = sleepMark !== null && notes !== null && { notes };
+  const boot = { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
+  if (row.damage !== null) return { ...boot, damage: row.damage };
+  checked(row);
+  checkEnd(sql, boot);
+  return boot;
+}
+
+function damaged(message: string, index: Index | null = null): StorageError {
+  return new StorageError("damaged", message, index);
+}
+
+/**
+ * The sleep mark, if it is still in force. Within a term, a log that has grown beyond the mark is never cut back to the mark,
+ * because at the mark the node held the same log as its leader. An incomplete mark counts as none: a node that is awake by
+ * mistake loses at most an election timeout.
+ */
+function sleepMarkInForce(row: NodeRow, lastIndex: Index): SleepMark | null {
+  const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
+  if (term !== row.current_term || index !== lastIndex || leader === null || round === null) return null;
+  const mark = { term, leader, index, round };
+  return row.sleep_absent ? { ...mark, absent: row.sleep_absent.split(",").map(Number) } : mark;
+}
+
+function parseJson<T>(json: string, what: string): T {
+  try {
+    return JSON.parse(json);
+  } catch (cause) {
+    throw new StorageError("damaged", `${what} is not JSON`, null, { cause });
+  }
+}
+
+/** The last entry of the log. If its header is damaged, the term of the row before it counts. */
+function readEnd(sql: Sql, { index, term }: SnapshotMark): Pick<Boot, "lastIndex" | "lastTerm"> {
+  const query = `SELECT ${headerColumns} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
+  const rows = rowsOf(sql, query, index);
+  const [intact] = rows.filter(hasIntactHeader).map(toHeader);
+  return { lastIndex: (rows[0]?.[0] as Index | undefined) ?? index, lastTerm: intact?.term ?? term };
+}
+
+/**
+ * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object starts often and its log
+ * is long. So this checks only the newest rows, where a fault of the last writes would be. Readers and the scrubber check the rest.
+ */
+function checkEnd(sql: Sql, { hardState, sleepMark, snapshot, lastIndex, lastTerm }: Boot): void {
+  if (lastTerm > hardState.currentTerm)
+    throw damaged(`the last entry is of term ${lastTerm}, after the current one, ${hardState.currentTerm}`);
+  const after = Math.max(snapshot.index, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
+  const rows = readHeaders(sql, "WHERE idx > ? ORDER BY idx", after);
+  const odd = rows.find(({ idx, term }, at) => {
+    const before = rows[at - 1] ?? { idx: after, term: snapshot.term };
+    return idx !== before.idx + 1 || term < before.term;
+  });
+  if (odd !== undefined) throw damaged(`entry ${odd.idx} does not follow the one before`, odd.idx);
+}

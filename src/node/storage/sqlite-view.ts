@@ -1,0 +1,199 @@
+import { compareUtf8 } from "../../core/log/bytes.ts";
+import { decodeLogState } from "../../core/log/state-codec.ts";
+import { type LogId, toSeq, type Volume } from "../../core/log/types.ts";
+import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
+import type { Index } from "../../core/raft/types.ts";
+import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
+import { limitTo, type Sql, type SqlValue } from "./database.ts";
+import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
+import { documentRows, EMPTIED, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
+import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
+import {
+  type Header,
+  hasIntactHeader,
+  headerColumns,
+  readHeader,
+  rowsOf,
+  toHeader,
+} from "./sqlite-header.ts";
+
+const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
+
+const lastOfDocument = `WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+
+/** A view of the logs that reads only the rows up to `upTo`. */
+export class SqliteView implements LogView {
+  readonly #sql: Sql;
+  readonly #upTo: Index;
+
+  constructor(sql: Sql, upTo: Index) {
+    this.#sql = sql;
+    this.#upTo = upTo;
+  }
+
+  life(name: string): Life | null {
+    return this.#newestLife("name = ?", name);
+  }
+
+  lifeOf(log: LogId): Life | null {
+    return this.#newestLife("log = ? AND name IS NOT NULL", log);
+  }
+
+  #newestLife(where: string, binding: string | LogId): Life | null {
+    const newest = `WHERE ${where} AND idx <= ? ORDER BY idx DESC LIMIT 1`;
+    const header = readHeader(this.#sql, newest, binding, this.#upTo);
+    return header && toLife(header);
+  }
+
+  forksOf(log: LogId): readonly LogId[] {
+    const query = `SELECT ${headerColumns} FROM entries WHERE source = ? AND idx <= ?`;
+    const forks = new Set<LogId>();
+    let damaged: SqlValue[] | undefined;
+    // A log can have any number of forks, so their rows are checked one at a time, and not kept.
+    for (const row of this.#sql.exec(query, log, this.#upTo).raw()) {
+      if (hasIntactHeader(row)) forks.add(toHeader(row).log);
+      else damaged = row;
+    }
+    if (damaged !== undefined) throw damagedRow(damaged[0] as Index);
+    return [...forks];
+  }
+
+  tail(log: LogId): Tail {
+    const last = readHeader(this.#sql, lastOfLog, log, this.#upTo);
+    if (last === null) throw new StorageError("misuse", `log ${log} does not exist`);
+    return toTail(last);
+  }
+
+  batchAt(log: LogId, seq: number): BatchMark | null {
+    const before = `
+      WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
+    const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
+    if (batch === null || seq >= batch.start + batch.count) return this.#volumeAt(log, seq);
+    const { start, count, timestamp, bytes } = batch;
+    return { start, count, timestamp, bytes };
+  }
+
+  #volumeAt(log: LogId, seq: number): BatchMark | null {
+    const [volume] = this.volumes(log, seq, 1);
+    if (volume === undefined || volume.from > seq) return null;
+    const { from, until, timestamp, bytes } = volume;
+    return { start: from, count: until - from, timestamp, bytes };
+  }
+
+  /** Each volume of a log begins where the one before ends, or later. */
+  volumes(log: LogId, from: number, limit: number): readonly Volume[] {
+    const next = `WHERE log = ?1 AND until > ?2 AND +idx <= ?3 ORDER BY until ${limitTo(4)}`;
+    return readEntries(this.#sql, next, log, from, this.#upTo, limit).map(toVolumeOf);
+  }
+
+  lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {
+    return this.#lastBatch("+idx > ?", log, producer, after);
+  }
+
+  batchStoredBy(log: LogId, producer: string, time: number, after = 0): ProducerBatch | null {
+    return this.#lastBatch("+idx > ? AND timestamp <= ?", log, producer, after, time);
+  }
+
+  #lastBatch(
+    where: string,
+    log: LogId,
+    producer: string,
+    ...bindings: readonly number[]
+  ): ProducerBatch | null {
+    const newest = `
+      WHERE log = ? AND producer = ? AND ${where} AND idx <= ?
+      ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
+    const header = readHeader(this.#sql, newest, log, producer, ...bindings, this.#upTo);
+    return header && toProducerBatch(header);
+  }
+
+  batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
+    const newest = `
+      WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?
+      ORDER BY idx DESC LIMIT 1`;
+    const header = readHeader(this.#sql, newest, log, producer, epoch, seq, this.#upTo);
+    return header && toProducerBatch(header);
+  }
+
+  oldestTombstone(log: LogId): ProducerBatch | null {
+    const oldest = `WHERE log = ? AND ${isNoDocument} AND start >= 0 AND count > 0 AND idx <= ? ORDER BY start LIMIT 1`;
+    const header = readHeader(this.#sql, oldest, log, this.#upTo);
+    return header?.swept === EMPTIED ? toProducerBatch(header) : null;
+  }
+
+  document(log: LogId, key: string): Document | null {
+    const query = `SELECT ${entryColumns} FROM entries ${lastOfDocument}`;
+    const [row] = rowsOf(this.#sql, query, log, key, this.#upTo);
+    return row === undefined ? null : toDocument(row);
+  }
+
+  documentChangedAt(log: LogId, key: string): number {
+    return readHeader(this.#sql, lastOfDocument, log, key, this.#upTo)?.timestamp ?? 0;
+  }
+}
+
+/** The life whose state is in this row. */
+export function toLife({ idx: index, kind, log: id, name, state }: Header): Life {
+  if (name === null || state === null)
+    throw new StorageError("misuse", `entry ${index} holds no state`, index);
+  return {
+    id,
+    name,
+    deleted: traitsOf(kind).life === "ends",
+    state: decodeLogState(new Uint8Array(state)),
+    index,
+  };
+}
+
+/** The end of the log whose last row this is. */
+export const toTail = ({ start, count, bytes, timestamp }: Header): Tail => ({
+  seq: toSeq(start + count),
+  bytes,
+  timestamp,
+});
+
+function toProducerBatch(header: Header): ProducerBatch {
+  const { idx: index, term, producer_epoch: epoch, producer_seq: seq, start, count, timestamp } = header;
+  return { index, term, epoch, seq, start, count, timestamp };
+}
+
+/** The document of a row with `entryColumns`. Null if the row removes it. */
+function toDocument(row: readonly SqlValue[]): Document | null {
+  const { idx: version, key, timestamp } = toHeader(row);
+  const value = toDocumentValue(toEntry(row));
+  return value === null || key === null ? null : { key, value, version, timestamp };
+}
+
+/** As `Storage.documents`. */
+export function readDocuments(sql: Sql, range: DocumentRange): readonly Document[] {
+  const documents: Document[] = [];
+  let after = range.after;
+  // Some rows are removed documents, so a page of rows may hold fewer documents.
+  while (documents.length < range.limit) {
+    const limit = range.limit - documents.length;
+    const rows = readNewest(sql, { ...range, after, limit });
+    for (const document of rows.map(toDocument)) {
+      if (document === null) range.onRemoved?.();
+      else documents.push(document);
+    }
+    const last = rows.at(-1);
+    if (last === undefined || rows.length < limit) break;
+    after = toHeader(last).key;
+  }
+  return documents;
+}
+
+const firstKey = (isAfter: string): string =>
+  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${documentRows.setting} AND ${isAfter}
+      AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
+
+/** Steps from key to key, past their older versions. It meets a removed document only until compaction drops its last value. */
+function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): SqlValue[][] {
+  const query = `
+    WITH RECURSIVE keys (found) AS (
+      SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
+      UNION ALL
+      SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
+    SELECT ${entryColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`;
+  return rowsOf(sql, query, log, prefix, after ?? "", limit, upTo);
+}

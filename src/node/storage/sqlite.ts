@@ -1,0 +1,210 @@
+import { GROUPS_LOG } from "../../core/log/limits.ts";
+import { STEP_PREFIX } from "../../core/log/splits.ts";
+import type { Document } from "../../core/log/view.ts";
+import type { Identity } from "../../core/raft/configuration.ts";
+import { crc32c } from "../../core/raft/crc32c.ts";
+import { type Persist, voidsMark } from "../../core/raft/ready.ts";
+import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import { type Boot, type RowPlace, type Storage, StorageError, type Write } from "./contract.ts";
+import { type Database, firstRow } from "./database.ts";
+import { removeDeadRows } from "./dead.ts";
+import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
+import { hasSchema, migrate } from "./schema.ts";
+import { CompactedRows, readDeadBytes } from "./sqlite-dead.ts";
+import { insertEntry, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
+import { readHeader } from "./sqlite-header.ts";
+import {
+  insertNode,
+  readBoot,
+  readNode,
+  updateHardState,
+  updateNode,
+  updateSleep,
+  updateSnapshot,
+} from "./sqlite-node.ts";
+import { SqliteReads } from "./sqlite-reads.ts";
+
+/** A node's storage in its Durable Object. Holds nothing in memory but the end of the log. */
+export class SqliteStorage extends SqliteReads implements Storage {
+  readonly #storage: Database;
+  /** Null before the first write, and after a failed write. */
+  #lastIndex: number | null = null;
+  /** A write inside a transaction is part of that transaction. A savepoint for the write would only cost time. */
+  #inTransaction = false;
+
+  constructor(storage: Database) {
+    super(storage.sql);
+    this.#storage = storage;
+  }
+
+  load(): Boot | null {
+    if (!hasSchema(this.sql)) return null;
+    this.transaction(() => migrate(this.sql));
+    return readBoot(this.sql);
+  }
+
+  /** The runtime checks this for a read of a key, but not for a `SELECT` (workerd, `ActorSqlite::requireNotBroken`). */
+  assertCurrent(): void {
+    this.#storage.kv.get("");
+  }
+
+  size(): number {
+    return this.sql.databaseSize;
+  }
+
+  prepare(identity: Identity): void {
+    if (hasSchema(this.sql)) throw new StorageError("misuse", "the node has an identity");
+    this.transaction(() => {
+      migrate(this.sql);
+      insertNode(this.sql, identity);
+    });
+  }
+
+  start(): void {
+    updateNode(this.sql, { phase: "started" });
+  }
+
+  markDamaged(reason: string): void {
+    this.sql.exec("UPDATE node SET damage = ?", reason);
+  }
+
+  transaction<T>(body: () => T): T {
+    this.#inTransaction = true;
+    try {
+      return this.#storage.transactionSync(body);
+    } catch (error) {
+      this.#lastIndex = null;
+      throw error;
+    } finally {
+      this.#inTransaction = false;
+    }
+  }
+
+  write(persist: Write): void {
+    if (isOneStatement(persist)) this.#write(persist);
+    else this.#asOne(() => this.#write(persist));
+  }
+
+  #asOne<T>(body: () => T): T {
+    return this.#inTransaction ? body() : this.transaction(body);
+  }
+
+  #write(persist: Write): void {
+    const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.sql));
+    const { hardState, sleep, truncateFrom, snapshot, append } = persist;
+    if (hardState !== null) updateHardState(this.sql, hardState);
+    if (sleep !== null && !voidsMark(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
+    if (truncateFrom !== null) this.#truncate(truncateFrom);
+    for (const row of snapshot?.rows ?? []) this.#insert(row);
+    if (snapshot !== null) updateSnapshot(this.sql, snapshot.mark);
+    for (const entry of append) this.#insert(entry);
+    this.#lastIndex = lastIndex;
+  }
+
+  #truncate(from: Index): void {
+    const query = `SELECT idx AS version, key FROM entries WHERE idx >= ? AND +key GLOB '${STEP_PREFIX}*'`;
+    const steps = this.sql.exec<{ version: Index; key: string }>(query, from).toArray();
+    if (steps.length > 0) this.#addToStepSum(-sumOf(steps));
+    this.sql.exec("DELETE FROM entries WHERE idx >= ?", from);
+  }
+
+  #insert(entry: Entry): void {
+    const logged = toLogEntry(entry);
+    if (logged?.kind !== "document" || !logged.key.startsWith(STEP_PREFIX))
+      insertEntry(this.sql, entry, logged);
+    else
+      this.#asOne(() => {
+        insertEntry(this.sql, entry, logged);
+        this.#addToStepSum(sumOf([{ version: entry.index, key: logged.key }]));
+      });
+  }
+
+  #addToStepSum(change: number): void {
+    updateNode(this.sql, { step_sum: readNode(this.sql).step_sum + change });
+  }
+
+  /**
+   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another group
+   * for its own, and remove their volumes. So the steps together have a checksum too.
+   */
+  steps(): readonly Document[] {
+    const upTo = toIndex(Number.MAX_SAFE_INTEGER);
+    const log = this.view(upTo).life(GROUPS_LOG)?.id;
+    const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
+    const steps = log === undefined ? [] : this.documents({ ...range, log });
+    if (sumOf(steps) === readNode(this.sql).step_sum) return steps;
+    throw new StorageError("damaged", "the steps of splits are not as they were written");
+  }
+
+  removeDead(rowsMax: number): boolean {
+    return this.#asOne(() => {
+      const {
+        snapshot_index: index,
+        readable_index: readableIndex,
+        judged_index: before,
+      } = readNode(this.sql);
+      const rows = new CompactedRows(this.sql, index);
+      const judged = removeDeadRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      if (judged > before) updateNode(this.sql, { judged_index: judged });
+      return judged === index;
+    });
+  }
+
+  check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index {
+    const from = toIndex(after + 1);
+    const last = lastWithin(this.sql, from, upTo, bytesMax, countMax);
+    this.#between(from, last);
+    return last;
+  }
+
+  /** This decodes nothing, because the data may be damaged. */
+  placeOf(index: Index): RowPlace | null {
+    const query = `
+      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name
+      FROM entries AS it WHERE idx = ?`;
+    const row = firstRow<RowPlace | { name: null }>(this.sql, query, index);
+    return row?.name === null ? null : row;
+  }
+
+  term(index: Index): Term | null {
+    return index === 0 ? 0 : (readHeader(this.sql, "WHERE idx = ?", index)?.term ?? null);
+  }
+
+  entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
+    const entries = this.rows(from, to, bytesMax, to - from + 1);
+    assertNoGap(entries, from);
+    return entries;
+  }
+
+  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
+    const last = from === to ? to : lastWithin(this.sql, from, to, bytesMax, countMax);
+    return this.#between(from, last);
+  }
+
+  #between(from: Index, to: Index): readonly Entry[] {
+    return readEntries(this.sql, "WHERE idx BETWEEN ? AND ? ORDER BY idx", from, to);
+  }
+
+  configuration(upTo: Index): Entry | null {
+    const newest = "WHERE kind = 'configuration' AND idx <= ? ORDER BY idx DESC LIMIT 1";
+    return readEntries(this.sql, newest, upTo)[0] ?? null;
+  }
+
+  deadBytes(upTo: Index): number {
+    return readDeadBytes(this.sql, this.view(upTo), readNode(this.sql).judged_index, upTo);
+  }
+}
+
+/** The checksum of steps. It is a sum, so that a write can add a step, and a truncation can take it away. */
+function sumOf(steps: readonly Pick<Document, "version" | "key">[]): number {
+  return steps.reduce(
+    (sum, { version, key }) => sum + crc32c(new TextEncoder().encode(`${version} ${key}`)),
+    0,
+  );
+}
+
+/** The hot path, a single new entry, is atomic by itself. */
+function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Persist): boolean {
+  const isOnlyAppend = hardState === null && sleep === null && truncateFrom === null && snapshot === null;
+  return isOnlyAppend && append.length === 1;
+}

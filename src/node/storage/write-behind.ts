@@ -1,0 +1,67 @@
+import type { Entry } from "../../core/raft/types.ts";
+import type { Storage } from "./contract.ts";
+
+/**
+ * A storage that can write entries a moment later, so that messages can leave first: the platform's output gate holds only
+ * what is sent after a write. Any other use of the storage writes the waiting entries first, so every read sees them.
+ */
+export class WriteBehind implements Storage {
+  readonly #storage: Storage;
+  #waiting: Entry[] = [];
+
+  constructor(storage: Storage) {
+    this.#storage = storage;
+  }
+
+  /** Adds entries to the end of the log, with the next `flush` at the latest. */
+  append(entries: readonly Entry[]): void {
+    this.#waiting.push(...entries);
+  }
+
+  flush(): void {
+    if (this.#waiting.length === 0) return;
+    const append = this.#waiting;
+    this.#waiting = [];
+    this.#storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot: null, append });
+  }
+
+  get #current(): Storage {
+    this.flush();
+    return this.#storage;
+  }
+
+  /** Reads no entry, so the waiting entries keep waiting. */
+  assertCurrent(): void {
+    this.#storage.assertCurrent();
+  }
+
+  readonly load: Storage["load"] = () => this.#current.load();
+  readonly size: Storage["size"] = () => this.#current.size();
+  readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
+  readonly start: Storage["start"] = () => this.#current.start();
+  readonly markDamaged: Storage["markDamaged"] = (...args) => this.#current.markDamaged(...args);
+  readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
+  readonly write: Storage["write"] = (...args) => this.#current.write(...args);
+  readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);
+  readonly check: Storage["check"] = (...args) => this.#current.check(...args);
+  readonly placeOf: Storage["placeOf"] = (...args) => this.#current.placeOf(...args);
+  readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
+  readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
+  readonly view: Storage["view"] = (...args) => this.#current.view(...args);
+  readonly batchEntries: Storage["batchEntries"] = (...args) => this.#current.batchEntries(...args);
+  readonly hasVolumes: Storage["hasVolumes"] = () => this.#current.hasVolumes();
+  readonly names: Storage["names"] = (...args) => this.#current.names(...args);
+  readonly forkNames: Storage["forkNames"] = (...args) => this.#current.forkNames(...args);
+  readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);
+  readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
+  readonly documents: Storage["documents"] = (...args) => this.#current.documents(...args);
+  readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
+  readonly steps: Storage["steps"] = () => this.#current.steps();
+  readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
+  readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);
+  readonly swept: Storage["swept"] = (...args) => this.#current.swept(...args);
+  readonly term: Storage["term"] = (...args) => this.#current.term(...args);
+  readonly entries: Storage["entries"] = (...args) => this.#current.entries(...args);
+  readonly rows: Storage["rows"] = (...args) => this.#current.rows(...args);
+  readonly configuration: Storage["configuration"] = (...args) => this.#current.configuration(...args);
+}

@@ -1,0 +1,158 @@
+import type { Raft } from "../../core/raft/raft.ts";
+import type { Persist } from "../../core/raft/ready.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { NodeOptions } from "../../protocol/platform/node-options.ts";
+import type { NodeParts } from "../host.ts";
+import type { Splits } from "../splits/splits.ts";
+import type { Storage } from "../storage/contract.ts";
+
+/** How often a node checks for entries that call for compaction, ms. */
+const lookEveryMs = 10_000;
+
+/**
+ * Compacts a node's log, independently of other nodes, and removes some dead rows in each cycle. It keeps a bounded tail of
+ * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and documents.
+ */
+export class Compaction {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #splits: Splits;
+  readonly #options: NodeOptions;
+  readonly #tail: Tail;
+  /** The index up to which no dead rows are left. */
+  #cleanTo = toIndex(0);
+  /** The last entry that made rows dead, as of the last check. */
+  #freeing = toIndex(0);
+  #lookAt = 0;
+
+  constructor({ raft, storage, splits }: NodeParts, options: NodeOptions) {
+    this.#splits = splits;
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#options = options;
+    this.#tail = new Tail(options.tailBytes);
+  }
+
+  /** Called with each write. */
+  written(persist: Persist): void {
+    this.#tail.written(persist);
+  }
+
+  /**
+   * Checks for dead rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
+   * is almost full, so no tail is kept for slow followers.
+   */
+  look(now: number, atOnce: boolean, isShort: boolean): void {
+    const { snapshot, lastIndex, sleepMark } = this.#raft.state;
+    const isDue = now >= this.#lookAt || atOnce || isShort;
+    if (sleepMark !== null || !isDue) return;
+    this.#lookAt = now + lookEveryMs;
+    // After half of a snapshot, dead rows stay until the mark reaches `readableIndex`.
+    const freeing = Math.max(
+      snapshot.readableIndex,
+      this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
+    );
+    this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
+  }
+
+  /** Whether the last entry of the log made rows dead. They can be removed only after another entry is appended. */
+  get lacksEntry(): boolean {
+    return this.#freeing === this.#raft.state.lastIndex;
+  }
+
+  /** Lets consensus compact the entries before the tail. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
+  advance(): void {
+    const { snapshot, commitIndex } = this.#raft.state;
+    const index = this.#tailStart(commitIndex);
+    if (index <= snapshot.index) return;
+    this.#raft.compact(index);
+    this.#tail.forget(index);
+  }
+
+  /**
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows dead. Also, a tail
+   * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
+   * however large, because a restarted node learns from it what is committed. Until a split is released, its new
+   * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
+   */
+  #tailStart(commitIndex: Index): Index {
+    const { snapshot } = this.#raft.state;
+    const { tailEntries, tailBytes } = this.#options;
+    const isLong = commitIndex - snapshot.index > 2 * tailEntries;
+    const byEntries = isLong ? commitIndex - tailEntries : 0;
+    const byBytes = this.#tail.bytes > 2 * tailBytes ? this.#tail.before(tailBytes) : 0;
+    const held = this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex;
+    return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
+  }
+
+  /** Whether the node may sleep: even with the whole log committed, nothing would be left to compact or to remove. */
+  get isDone(): boolean {
+    const { snapshot, lastIndex } = this.#raft.state;
+    return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
+  }
+
+  /** Removes some dead rows. False: there were none. */
+  removeDead(): boolean {
+    if (this.isClean) return false;
+    const { index } = this.#raft.state.snapshot;
+    if (this.#storage.removeDead(this.#options.deadRowsMax)) this.#cleanTo = index;
+    return true;
+  }
+
+  /**
+   * Whether no dead rows are left up to the snapshot mark. A node with an incomplete snapshot can't tell which rows are dead: the
+   * missing rows may keep other rows alive, as a fork keeps the rows of its source.
+   */
+  get isClean(): boolean {
+    const { index, readableIndex } = this.#raft.state.snapshot;
+    return index === this.#cleanTo || index < readableIndex;
+  }
+}
+
+/** The number of parts in which the tail is measured. The tail is cut only between two parts. */
+const parts = 8;
+
+/**
+ * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
+ * That is enough to bound the garbage between two checks: the first check of an instance finds all earlier garbage in the rows.
+ */
+export class Tail {
+  readonly #partBytes: number;
+  /** The last entry and the bytes of each whole part, oldest first. */
+  #marks: { readonly index: Index; readonly bytes: number }[] = [];
+  #open = 0;
+
+  constructor(bytesMax: number) {
+    this.#partBytes = bytesMax / parts;
+  }
+
+  /** Bytes in whole parts. */
+  get bytes(): number {
+    return this.#marks.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Called with each write. Truncated entries still count, which does no harm. */
+  written({ append }: Persist): void {
+    for (const { index, data } of append) {
+      this.#open += data.byteLength;
+      if (this.#open < this.#partBytes) continue;
+      this.#marks.push({ index, bytes: this.#open });
+      this.#open = 0;
+    }
+  }
+
+  /** The last entry before the newest `bytesMax` bytes; 0 if there are fewer. */
+  before(bytesMax: number): Index {
+    let bytes = 0;
+    const at = this.#marks.findLastIndex((mark) => {
+      bytes += mark.bytes;
+      return bytes > bytesMax;
+    });
+    return this.#marks[at]?.index ?? toIndex(0);
+  }
+
+  /** Forgets the entries up to `index`, which were compacted. */
+  forget(index: Index): void {
+    this.#marks = this.#marks.filter((mark) => mark.index > index);
+  }
+}

@@ -1,0 +1,93 @@
+import { isMember } from "../../core/raft/configuration.ts";
+import type { Raft } from "../../core/raft/raft.ts";
+import type { NodeId, Options } from "../../core/raft/types.ts";
+import type { NodeOptions } from "../../protocol/platform/node-options.ts";
+import type { HandOver } from "../../protocol/transport/status.ts";
+import { Writers } from "./writers.ts";
+
+/** The most entries that a successor may lack. A hand-over waits while it catches up. */
+const lagMax = 64;
+
+/** Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the appends. */
+export class Placement {
+  readonly #raft: Raft;
+  readonly #options: NodeOptions;
+  #writers: Writers;
+  /** The term that `#writers` counts in. */
+  #term: number;
+  /** The last hand-over that this node began since its object started. */
+  handedOver: HandOver | null = null;
+
+  constructor(raft: Raft, options: NodeOptions, now: number) {
+    this.#raft = raft;
+    this.#options = options;
+    this.#writers = new Writers(options.writers, now);
+    this.#term = raft.state.currentTerm;
+  }
+
+  /**
+   * Counts an append that the leader has accepted. `near` is the member nearest to its client; null: not known. A removed member
+   * does not count.
+   */
+  appended(near: NodeId | null, now: number): void {
+    const { id, configuration } = this.#raft.state;
+    if (near !== null && !isMember(configuration, near)) return;
+    const { regions } = configuration;
+    // Another member in the leader's own region is not nearer.
+    const isHere = near === null || regions[near] === regions[id];
+    this.#ofTerm(now).appended(isHere ? id : near, now);
+  }
+
+  /** Hands leadership over, if it is time. `wallNow` is ms since the epoch, on the wall clock. */
+  review(now: number, wallNow: number): void {
+    const { role, sleepMark } = this.#raft.state;
+    if (role.name !== "leader" || sleepMark !== null) return;
+    const to = this.#ofTerm(now).carrier(now);
+    if (!this.followsWriters || to === null || !this.#isReady(to, now)) return;
+    if (this.handOver(to, "writers", now, wallNow) !== "begun") return;
+    // If the hand-over fails, it is not tried again at once.
+    this.#writers = new Writers(this.#options.writers, now);
+  }
+
+  /** Begins to hand over. Whether leadership moves shows in the state of consensus. */
+  handOver(to: NodeId, cause: HandOver["cause"], now: number, wallNow: number): ReturnType<Raft["transfer"]> {
+    const begun = this.#raft.transfer(to, now);
+    if (begun === "begun") this.handedOver = { to, cause, at: wallNow };
+    return begun;
+  }
+
+  get followsWriters(): boolean {
+    return this.#options.followWriters;
+  }
+
+  /** The share of a member in the appends of the leader's last window, 0 to 1. */
+  shareOf(id: NodeId): number {
+    return this.#raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
+  }
+
+  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is under way. */
+  #isReady(to: NodeId, now: number): boolean {
+    const { role, lastIndex } = this.#raft.state;
+    if (role.name !== "leader" || role.transfer !== null) return false;
+    const progress = role.peers.get(to);
+    if (progress === undefined || lastIndex - progress.matchIndex > lagMax) return false;
+    return now - progress.ackedAt < this.#options.electionTimeoutMs;
+  }
+
+  /** The counts of the current term. Each new term counts from zero. */
+  #ofTerm(now: number): Writers {
+    const { currentTerm } = this.#raft.state;
+    if (this.#term !== currentTerm) this.#writers = new Writers(this.#options.writers, now);
+    this.#term = currentTerm;
+    return this.#writers;
+  }
+}
+
+/**
+ * The rank of a node in `region` as a leader: the regions of `leaderRegions` come first, in their order, and all other
+ * regions share the last rank.
+ */
+export function rankIn(leaderRegions: readonly string[], region: string): Pick<Options, "rank" | "ranks"> {
+  const place = leaderRegions.indexOf(region);
+  return { rank: place === -1 ? leaderRegions.length : place, ranks: leaderRegions.length + 1 };
+}

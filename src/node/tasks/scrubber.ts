@@ -1,0 +1,64 @@
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { NodeParts } from "../host.ts";
+
+/** The rows of one check in a quiet group, and in the busiest. */
+const rowsMin = 16;
+const rowsMax = 1_024;
+/** The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a thousandth of one written. */
+const rowsPerCommit = 8;
+/** The bytes of data that a check may read for each of its rows. A check has at least one row. */
+const bytesPerRow = 4_096;
+/** The rows of the first check after a sleep. Most wakes are for one request, and rows read are billed. */
+const rowsAfterSleep = 3;
+/** The time between two checks, in heartbeats. */
+const everyHeartbeats = 2;
+
+/**
+ * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage in rows that nobody
+ * reads, while the other members still have good copies. A bad checksum throws, as in any read: see `Node.noteDamage`.
+ */
+export class Scrubber {
+  readonly #parts: NodeParts;
+  readonly #everyMs: number;
+  #dueAt = 0;
+  #hasSlept: boolean;
+  /** The last row that was checked, and the commit index at that time. Null: this instance has checked none. */
+  #last: { readonly checked: Index; readonly commitIndex: Index } | null = null;
+  /** The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows. */
+  #passEnd = toIndex(0);
+
+  constructor(parts: NodeParts, heartbeatMs: number) {
+    this.#parts = parts;
+    this.#everyMs = everyHeartbeats * heartbeatMs;
+    this.#hasSlept = parts.raft.state.sleepMark !== null;
+  }
+
+  /** Called in each cycle. A node that sleeps reads nothing. */
+  review(): void {
+    const { sleepMark, commitIndex } = this.#parts.raft.state;
+    if (sleepMark !== null) this.#hasSlept = true;
+    if (sleepMark !== null || commitIndex === 0) return;
+    const now = this.#parts.now();
+    if (now < this.#dueAt) return;
+    this.#dueAt = now + this.#everyMs;
+    this.#check(commitIndex);
+  }
+
+  #check(commitIndex: Index): void {
+    const commits = commitIndex - (this.#last?.commitIndex ?? commitIndex);
+    const rows = Math.min(rowsMax, Math.max(rowsMin, rowsPerCommit * commits));
+    const after = this.#start(commitIndex);
+    const countMax = this.#hasSlept ? rowsAfterSleep : rows;
+    const checked = this.#parts.storage.check(after, this.#passEnd, rows * bytesPerRow, countMax);
+    this.#hasSlept = false;
+    this.#last = { checked, commitIndex };
+  }
+
+  /** The row after which a check begins. Objects are short-lived, so each instance starts at a random row. The clock is random enough. */
+  #start(commitIndex: Index): Index {
+    const last = this.#last;
+    if (last !== null && last.checked < this.#passEnd) return last.checked;
+    this.#passEnd = commitIndex;
+    return toIndex(last === null ? Math.floor(this.#parts.host.now()) % commitIndex : 0);
+  }
+}

@@ -1,0 +1,78 @@
+import { sweep } from "../../core/log/sweep.ts";
+import type { LogEntry } from "../../core/log/types.ts";
+import type { Life } from "../../core/log/view.ts";
+import type { Raft } from "../../core/raft/raft.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { NodeParts } from "../host.ts";
+import type { Storage } from "../storage/contract.ts";
+import { Looks, type Notes } from "./notes.ts";
+
+/** How often a leader checks logs, ms. */
+const intervalMs = 1_000;
+
+/**
+ * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at a time, in
+ * turn, while the cluster is awake. No request depends on it: the leader checks a log's expiry at every request.
+ */
+export class Sweeper {
+  readonly #raft: Raft;
+  readonly #storage: Storage;
+  readonly #looks: Looks;
+  #dueAt = 0;
+  /** The last entry that was checked. */
+  #lastIndex: Index;
+  /** The end of the log when this pass began. */
+  #passEnd: Index;
+
+  constructor({ raft, storage }: NodeParts, notes: Notes) {
+    this.#raft = raft;
+    this.#storage = storage;
+    this.#looks = new Looks(storage, notes.sweeperLookedTo);
+    [this.#lastIndex, this.#passEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
+  }
+
+  /** The notes of a leader that falls asleep. Without them, each instance would check the same first logs. */
+  sleep(): Notes {
+    return { sweeper: [this.#lastIndex, this.#passEnd], sweeperLookedTo: this.#looks.sleep() };
+  }
+
+  /**
+   * When `review` must be called at the latest, on the clock of consensus. Null: the sweeper needs no alarm of its own. A leader
+   * with peers already has an alarm for its heartbeats.
+   */
+  get reviewAt(): number | null {
+    const { role, sleepMark } = this.#raft.state;
+    return role.name === "leader" && role.peers.size === 0 && sleepMark === null ? this.#dueAt : null;
+  }
+
+  /**
+   * Checks the next logs, and passes the resulting trims and deletions to `write`, which returns false if the leader accepts no
+   * more. `now` is on the clock of consensus, `wallNow` in ms since the epoch.
+   */
+  review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
+    const { role, lastIndex, sleepMark } = this.#raft.state;
+    if (role.name !== "leader" || sleepMark !== null || now < this.#dueAt) return;
+    this.#dueAt = now + intervalMs;
+    if (this.#lastIndex >= this.#passEnd) this.#begin(lastIndex);
+    const { changed, turns: logsMax } = this.#looks.next(lastIndex);
+    const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);
+    // An entry of one log changes nothing for the others.
+    const view = this.#storage.view(lastIndex);
+    const check = (life: Life): boolean => {
+      const entry = sweep({ life, tail: view.tail(life.id), view, now: wallNow });
+      return entry === null || write(entry);
+    };
+    for (const life of changed) if (!page.some(({ id }) => id === life.id) && !check(life)) return;
+    for (const life of page) {
+      if (!check(life)) return;
+      this.#lastIndex = life.index;
+    }
+    if (page.length < logsMax) this.#lastIndex = this.#passEnd;
+  }
+
+  /** Begins a pass. Later changes wait for the next pass, so that busy logs do not delay quiet ones. */
+  #begin(lastIndex: Index): void {
+    this.#lastIndex = toIndex(0);
+    this.#passEnd = lastIndex;
+  }
+}

@@ -1,0 +1,33 @@
+import type { Limits } from "../../core/log/documents.ts";
+import * as z from "../http/zod.ts";
+
+const limit = (min: number, description: string) =>
+  z.int().min(min).nullable().default(null).openapi({ description });
+
+/** The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed. */
+export const limitsJson = z
+  .strictObject({
+    appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
+    bytes: limit(
+      0,
+      "Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer, snapshot and subscription.",
+    ),
+    logs: limit(0, "Logs that exist."),
+    subscriptions: limit(0, "Subscriptions that the tenant's tokens have made."),
+  })
+  .openapi("Limits", {
+    description: "A limit that is null or missing does not apply.",
+    example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
+  });
+
+export const limitsIn = ({
+  appends_per_second: appendsPerSecond,
+  ...rest
+}: z.output<typeof limitsJson>): Limits => ({ appendsPerSecond, ...rest });
+
+/** The permissions in a signed token. */
+export const claims = z.object({
+  actions: z.array(z.enum(["read", "append", "admin"])),
+  prefix: z.string(),
+  limits: limitsJson.transform(limitsIn).exactOptional(),
+});

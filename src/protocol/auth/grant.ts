@@ -1,0 +1,50 @@
+import type { Limits } from "../../core/log/documents.ts";
+import { Problem } from "../http/problem.ts";
+
+/** What a caller may do, as a site's own `authorize` says it. */
+export interface Permissions {
+  /**
+   * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and manages
+   * the cluster. No action includes another.
+   */
+  readonly actions: readonly ("read" | "append" | "admin")[];
+  /** The permissions are for logs whose names begin with this prefix; `""`: for all logs. */
+  readonly prefix: string;
+  /** When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end then. */
+  readonly expiresAt?: number | null;
+  /** What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
+  readonly limits?: Partial<Limits>;
+}
+
+export type Action = Permissions["actions"][number];
+
+/** The permissions of a caller: `actions`, on logs whose name begins with `prefix`. */
+export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: Limits };
+
+/** The permissions of an administrator. */
+export const everything: Grant = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
+
+/** Throws the problem `forbidden` unless the grant allows the action on this log. */
+export function assertAllowed(grant: Grant, action: Action, log: string): void {
+  if (!allows(grant, action, log)) throw new Problem("forbidden", limitOf(grant, action, log));
+}
+
+/**
+ * A fork shows its source's records, so its creator must be allowed to read the source. The route has already checked `admin` on
+ * the fork's own name. A later read needs `read` only on the fork's name. Throws the problem `forbidden`.
+ */
+export function assertMayFork(grant: Grant, source: string): void {
+  assertAllowed(grant, "read", source);
+}
+
+/** Which part of a grant does not cover a request. */
+function limitOf(grant: Grant, action: Action, log: string): string {
+  if (!grant.actions.includes(action))
+    return `The token does not allow "${action}", only ${grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing"}.`;
+  const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
+  return log === "" ? `${only} This needs one for all logs.` : only;
+}
+
+export function allows(grant: Grant, action: Action, log: string): boolean {
+  return grant.actions.includes(action) && log.startsWith(grant.prefix);
+}

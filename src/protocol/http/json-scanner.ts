@@ -1,0 +1,256 @@
+import { HEADERS_MAX } from "../../core/log/limits.ts";
+
+/**
+ * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the values can be stored as
+ * they were sent. The scanner takes linear time, and builds no values. Each function named `…End` returns the position after its
+ * part, or `none`.
+ */
+
+/**
+ * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't
+ * hold.
+ */
+export const none = -1;
+
+/** How deep a JSON value may be nested. */
+export const JSON_DEPTH_MAX = 128;
+
+/** Characters of JSON, as UTF-8 bytes. */
+export const quote = 0x22;
+export const comma = 0x2c;
+export const colon = 0x3a;
+export const openArray = 0x5b;
+export const closeArray = 0x5d;
+export const openObject = 0x7b;
+export const closeObject = 0x7d;
+export const backslash = 0x5c;
+const minus = 0x2d;
+const plus = 0x2b;
+const point = 0x2e;
+const zero = 0x30;
+const smallA = 0x61;
+const smallE = 0x65;
+const smallU = 0x75;
+/** The letters that may follow a backslash, besides `u`. */
+const escapeLetters = Uint8Array.from('"\\/bfnrt', (letter) => letter.charCodeAt(0));
+
+/** 1 for each byte that stands for itself in a string: all but `"`, `\` and control characters. */
+const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
+  byte < 0x20 || byte === quote || byte === backslash ? 0 : 1,
+);
+
+/** The end of any value. `room` is how deep its arrays and objects may be nested. */
+export function valueEnd(bytes: Uint8Array, at: number, room: number): number {
+  switch (bytes[at]) {
+    case quote:
+      return stringEnd(bytes, at);
+    case openObject:
+      return room === 0 ? none : partsEnd(bytes, at, closeObject, (part) => memberEnd(bytes, part, room - 1));
+    case openArray:
+      return room === 0 ? none : partsEnd(bytes, at, closeArray, (part) => valueEnd(bytes, part, room - 1));
+    case 0x74:
+      return literalEnd(bytes, at, "true");
+    case 0x66:
+      return literalEnd(bytes, at, "false");
+    case 0x6e:
+      return literalEnd(bytes, at, "null");
+    default:
+      return numberEnd(bytes, at);
+  }
+}
+
+export function stringEnd(bytes: Uint8Array, start: number): number {
+  let at = start + 1;
+  for (;;) {
+    at = plainEnd(bytes, at);
+    if (bytes[at] === quote) return at + 1;
+    if (bytes[at] !== backslash) return none;
+    at = escapeEnd(bytes, at);
+    if (at === none) return none;
+  }
+}
+
+/** The end of a run of bytes that need no escape in a string. It is `end` at the latest. */
+function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): number {
+  let at = start;
+  while (at < end && isPlain[bytes[at] ?? 0] === 1) at += 1;
+  return at;
+}
+
+/** As `plainEnd`, but faster for a long run: it tests four bytes at a time. `view` is a view on `bytes`. */
+export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, end = bytes.length): number {
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    const word = view.getInt32(at, true);
+    // Subtracting sets the highest bit of a byte that was too small. XOR turns a quote, or a backslash, into zero.
+    const small =
+      (word - 0x2020_2020) | ((word ^ 0x2222_2222) - 0x0101_0101) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
+    if ((small & ~word & 0x8080_8080) !== 0) break;
+  }
+  return plainEnd(bytes, at, end);
+}
+
+/** The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of escapes. */
+function escapeEnd(bytes: Uint8Array, at: number): number {
+  if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
+  const unit = codeUnitAt(bytes, at);
+  if (unit === none) return none;
+  if (unit < 0xd800 || unit > 0xdfff) return at + 6;
+  const second = codeUnitAt(bytes, at + 6);
+  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : none;
+}
+
+/** The number in the escape `\uXXXX` at `at`, or `none`. */
+function codeUnitAt(bytes: Uint8Array, at: number): number {
+  if (bytes[at] !== backslash || bytes[at + 1] !== smallU) return none;
+  let unit = 0;
+  for (let i = 2; i < 6; i += 1) {
+    const byte = bytes[at + i] ?? 0;
+    if (!isHexDigit(byte)) return none;
+    unit = 16 * unit + (isDigit(byte) ? byte - zero : (byte | 0x20) - smallA + 10);
+  }
+  return unit;
+}
+
+/**
+ * The end of the array or object at `start`, whose last character is `close`. `partEnd` gives the end of an element or a member.
+ */
+export function partsEnd(
+  bytes: Uint8Array,
+  start: number,
+  close: number,
+  partEnd: (at: number) => number,
+): number {
+  let at = blanksEnd(bytes, start + 1);
+  if (bytes[at] === close) return at + 1;
+  for (;;) {
+    at = partEnd(at);
+    if (at === none) return none;
+    at = blanksEnd(bytes, at);
+    if (bytes[at] === close) return at + 1;
+    if (bytes[at] !== comma) return none;
+    at = blanksEnd(bytes, at + 1);
+  }
+}
+
+function memberEnd(bytes: Uint8Array, at: number, room: number): number {
+  const value = valueOfMember(bytes, at);
+  return value === none ? none : valueEnd(bytes, value, room);
+}
+
+/** The start of a member's value. The member's name is at `at`. */
+export function valueOfMember(bytes: Uint8Array, at: number): number {
+  const nameEnd = bytes[at] === quote ? stringEnd(bytes, at) : none;
+  if (nameEnd === none) return none;
+  const middle = blanksEnd(bytes, nameEnd);
+  return bytes[middle] === colon ? blanksEnd(bytes, middle + 1) : none;
+}
+
+function literalEnd(bytes: Uint8Array, at: number, literal: string): number {
+  for (let i = 1; i < literal.length; i += 1) if (bytes[at + i] !== literal.charCodeAt(i)) return none;
+  return at + literal.length;
+}
+
+function numberEnd(bytes: Uint8Array, start: number): number {
+  const whole = bytes[start] === minus ? start + 1 : start;
+  let at = bytes[whole] === zero ? whole + 1 : digitsEnd(bytes, whole);
+  if (at !== none && bytes[at] === point) at = digitsEnd(bytes, at + 1);
+  // In ASCII, a letter's small form differs from the capital in this bit.
+  if (at === none || ((bytes[at] ?? 0) | 0x20) !== smallE) return at;
+  const sign = bytes[at + 1];
+  return digitsEnd(bytes, sign === plus || sign === minus ? at + 2 : at + 1);
+}
+
+/** The end of one or more digits. */
+function digitsEnd(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while (isDigit(bytes[at] ?? 0)) at += 1;
+  return at === start ? none : at;
+}
+
+const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
+const isHexDigit = (byte: number): boolean =>
+  isDigit(byte) || ((byte | 0x20) >= smallA && (byte | 0x20) <= 0x66);
+
+/** The end of white space, which may be empty. */
+export function blanksEnd(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while (isBlank(bytes[at])) at += 1;
+  return at;
+}
+
+/** RFC 8259 §2: space, tab, line feed, carriage return. */
+const isBlank = (byte: number | undefined): boolean =>
+  byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
+
+/** Why the scanner refuses JSON that `JSON.parse` accepts, as the end of a sentence. */
+export const unscannable = `has a string that is not well-formed Unicode, or is nested deeper than ${JSON_DEPTH_MAX}`;
+
+export interface ScannedObject {
+  /** Where the value of each member begins, by name. */
+  readonly starts: ReadonlyMap<string, number>;
+  readonly end: number;
+  /** The value of a member, as it was sent. Null: there is no such member. */
+  member(name: string): Uint8Array | null;
+}
+
+/**
+ * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, as the end of a sentence. No name
+ * may occur twice in the record or in its headers, because `JSON.parse` would drop its first value.
+ */
+export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
+  const record = scanObject(bytes, start);
+  const headersAt = typeof record === "string" ? undefined : record.starts.get("headers");
+  const headers = headersAt === undefined ? null : scanObject(bytes, headersAt);
+  return typeof headers === "string" ? headers : record;
+}
+
+/** A value that is not an object has no members. */
+function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
+  const starts = new Map<string, number>();
+  let fault = unscannable;
+  const note = (name: string, at: number): number => {
+    if (!starts.has(name)) {
+      starts.set(name, at);
+      return valueEnd(bytes, at, JSON_DEPTH_MAX);
+    }
+    fault = `has ${JSON.stringify(name)} twice`;
+    return none;
+  };
+  const end =
+    bytes[start] === openObject ? membersEnd(bytes, start, note) : valueEnd(bytes, start, JSON_DEPTH_MAX);
+  const member = (name: string): Uint8Array | null => {
+    const at = starts.get(name);
+    return at === undefined ? null : bytes.subarray(at, valueEnd(bytes, at, JSON_DEPTH_MAX));
+  };
+  return end === none ? fault : { starts, end, member };
+}
+
+/** The end of the object at `start`. `take` gets each member's name and the start of its value, and returns the value's end. */
+export function membersEnd(
+  bytes: Uint8Array,
+  start: number,
+  take: (name: string, at: number) => number,
+): number {
+  return partsEnd(bytes, start, closeObject, (at) => {
+    const value = valueOfMember(bytes, at);
+    return value === none ? none : take(JSON.parse(textOf(bytes, at, stringEnd(bytes, at))), value);
+  });
+}
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+export const textOf = (bytes: Uint8Array, start: number, end: number): string =>
+  decoder.decode(bytes.subarray(start, end));
+
+/** The headers of a record in JSON: texts by name. */
+export type HeadersInput = Readonly<Record<string, string>>;
+
+export function isHeaders(value: unknown): value is HeadersInput {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  const pairs = Object.entries(value);
+  return (
+    pairs.length <= HEADERS_MAX &&
+    pairs.every(([name, text]) => name.isWellFormed() && typeof text === "string" && text.isWellFormed())
+  );
+}

@@ -1,0 +1,66 @@
+import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
+import { backslash, colon, comma, openArray, openObject, quote } from "./json-scanner.ts";
+import { Problem } from "./problem.ts";
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** This decoder drops a byte-order mark, as a reader of JSON may (RFC 8259 §8.1). */
+const jsonUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
+
+/** The text of a body of JSON. Throws the problem `invalid-body` if it is not UTF-8. */
+export function decodeText(bytes: Uint8Array): string {
+  try {
+    return jsonUtf8.decode(bytes);
+  } catch (cause) {
+    throw new Problem("invalid-body", "The body is not valid UTF-8.", { cause });
+  }
+}
+
+/** Whether the bytes are well-formed UTF-8. */
+export function isUtf8(bytes: Uint8Array): boolean {
+  try {
+    strictUtf8.decode(bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which
+ * takes up to a hundred times the memory of its text. A batch within its limits has fewer such characters.
+ */
+const signsMax = BATCH_BYTES_MAX;
+
+/**
+ * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem `invalid-body`, also if the
+ * values would not fit into memory.
+ */
+export function parseJson(
+  text: string,
+  called = "The body",
+  members: Readonly<Record<string, number>> = {},
+): unknown {
+  if (text.length > signsMax && signsIn(text) > signsMax)
+    throw new Problem("invalid-body", `${called} has too many values.`, { members });
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new Problem("invalid-body", `${called} is not valid JSON: ${reason}`, { members, cause });
+  }
+}
+
+/** About how many values and names a text of JSON has. */
+export function signsIn(text: string): number {
+  let signs = 0;
+  let isString = false;
+  for (let at = 0; at < text.length; at += 1) {
+    const sign = text.charCodeAt(at);
+    if (sign === quote) isString = !isString;
+    else if (isString && sign === backslash) at += 1;
+    else if (!isString && (sign === comma || sign === colon || sign === openArray || sign === openObject))
+      signs += 1;
+  }
+  return signs;
+}

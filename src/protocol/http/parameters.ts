@@ -1,0 +1,163 @@
+import {
+  CONSUMER_NAME_LENGTH_MAX,
+  LOG_NAME_LENGTH_MAX,
+  PRODUCER_ID_LENGTH_MAX,
+  TOKEN_LENGTH_MAX,
+} from "../../core/log/limits.ts";
+import type { ProducerTuple } from "../../core/log/types.ts";
+import { producerIdPattern } from "./producer-id.ts";
+import { clusterNamePattern, clusterNameRule } from "./scope.ts";
+import { invalidParameter } from "./validation.ts";
+import * as z from "./zod.ts";
+
+const segment = "[A-Za-z0-9][A-Za-z0-9._~:-]*";
+const logNamePattern = new RegExp(`^${segment}(/${segment})*$`);
+
+/** A non-negative integer in canonical decimal form: no sign, no leading zero, no fraction, at most 2^53 - 1. */
+export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER) {
+  return z
+    .string()
+    .regex(/^(0|[1-9][0-9]*)$/, "must be a decimal integer")
+    .transform(Number)
+    .refine((value) => value >= min && value <= max, `must be from ${min} to ${max}`)
+    .openapi({ type: "integer", minimum: min, maximum: max });
+}
+
+/** A text that `parse` converts. If the result is null, the text is refused with `message`. */
+export function parsedText<T>(parse: (text: string) => T | null, message: string) {
+  return z.string().transform((text, context): T => {
+    const value = parse(text);
+    if (value === null) context.addIssue(message);
+    return value ?? z.NEVER;
+  });
+}
+
+/** The name of a log. The router decodes percent-encoding, so a slash is written %2F. */
+export const logName = z
+  .string()
+  .max(LOG_NAME_LENGTH_MAX, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
+  .regex(
+    logNamePattern,
+    "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a letter or digit",
+  )
+  .openapi({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
+
+/** Whether `logName` accepts a value. It is faster than the schema. */
+export function isLogName(value: unknown): boolean {
+  return typeof value === "string" && value.length <= LOG_NAME_LENGTH_MAX && logNamePattern.test(value);
+}
+
+/** The beginning of a log's name. */
+export const logPrefix = z
+  .string()
+  .max(LOG_NAME_LENGTH_MAX)
+  .regex(/^[A-Za-z0-9._~:/-]*$/, "must be the beginning of a log's name");
+
+/** The name of a log's consumer: one segment of a log's name. */
+export const consumerName = z
+  .string()
+  .max(CONSUMER_NAME_LENGTH_MAX, `must have at most ${CONSUMER_NAME_LENGTH_MAX} characters`)
+  .regex(
+    new RegExp(`^${segment}$`),
+    "must be letters (a-z, A-Z), digits and ._~:-, beginning with a letter or digit",
+  )
+  .openapi({ description: "The consumer's name.", example: "billing" });
+
+/** The name by which a writer fences a log. */
+export const fencingToken = z
+  .string()
+  .min(1)
+  .max(TOKEN_LENGTH_MAX)
+  .refine((text) => text.isWellFormed(), "must be well-formed Unicode");
+
+export const leaseHolder = fencingToken;
+
+/** The name of a cluster. */
+export const clusterName = z
+  .string()
+  .regex(clusterNamePattern, clusterNameRule)
+  .openapi({ description: "The cluster's name.", example: "main" });
+
+/** The id of a group: see `groupIdAt`. */
+export const groupId = z
+  .string()
+  .regex(/^(0|[0-9a-f]{0,3}[1-9a-f])$/, "must be the id of a group, such as 0, 8 or c");
+
+/** The group of a request about nodes. */
+export const groupQuery = {
+  group: groupId.default("0").openapi({
+    description: "Only for a cluster with several groups: the group's id. The first group is `0`.",
+    example: "8",
+  }),
+};
+
+/** A node's number in its cluster. Numbers of removed members are not used again. */
+export const nodeId = naturalParameter(1);
+
+/** The numbers of several nodes in a body. */
+export function nodeIds(max: number) {
+  return z
+    .array(z.int().min(1))
+    .max(max)
+    .refine((ids) => new Set(ids).size === ids.length, "must not name a node twice");
+}
+
+/** The default of `timeout_ms`. */
+export const TIMEOUT_MS = 10_000;
+
+/** The query parameters of every request to a cluster. */
+export const deadlineQuery = {
+  timeout_ms: naturalParameter(1, 60_000).default(TIMEOUT_MS).openapi({
+    description:
+      "How long the request may take, ms, retries on a change of leader included. A read's `wait` comes on top.",
+    default: TIMEOUT_MS,
+  }),
+};
+
+/** The query parameters of every read. */
+export const consistencyQuery = {
+  ...deadlineQuery,
+  consistency: z.enum(["linearizable", "local"]).default("linearizable").openapi({
+    description:
+      "`linearizable`: everything acknowledged before the request is seen. `local`: the committed records that the nearest node has.",
+  }),
+  min_index: naturalParameter().default(0).openapi({
+    description:
+      "An append's `index`, or a `Timberline-Index`. A node that has not committed it yet reads as with `linearizable`.",
+    default: 0,
+  }),
+};
+
+/** The path parameters of a route for one log, and of a route for one of its consumers. */
+export const logParams = z.object({ log: logName });
+export const consumerParams = logParams.extend({ consumer: consumerName });
+
+export const producerId = z
+  .string()
+  .regex(producerIdPattern, "must be visible ASCII without a comma")
+  .max(PRODUCER_ID_LENGTH_MAX);
+
+/** The headers that make an append, or a close, happen exactly once. */
+export const producerHeaders = {
+  "producer-id": producerId.optional().openapi({
+    description:
+      "The producer's name. With `Producer-Epoch` and `Producer-Seq`, the request happens exactly once.",
+  }),
+  "producer-epoch": naturalParameter()
+    .optional()
+    .describe("A new instance of the producer uses a higher epoch."),
+  "producer-seq": naturalParameter()
+    .optional()
+    .describe("Counts the producer's batches from 0 within an epoch."),
+};
+
+type ProducerHeaders = z.infer<z.ZodObject<typeof producerHeaders>>;
+
+/** The producer's tuple; null if there is none. Throws the problem `invalid-request` if it is incomplete. */
+export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
+  const { "producer-id": id, "producer-epoch": epoch, "producer-seq": seq } = headers;
+  if (id === undefined && epoch === undefined && seq === undefined) return null;
+  if (id !== undefined && epoch !== undefined && seq !== undefined) return { id, epoch, seq };
+  const message = "needs Producer-Id, Producer-Epoch and Producer-Seq together";
+  throw invalidParameter("header", id === undefined ? "producer-id" : "producer-epoch", message);
+}

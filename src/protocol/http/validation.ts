@@ -1,0 +1,60 @@
+import { Problem, shortened } from "./problem.ts";
+import type * as z from "./zod.ts";
+
+/** The parts of a request that schemas describe. */
+export type Part = "path" | "query" | "header";
+
+interface Issue {
+  readonly path: readonly PropertyKey[];
+  readonly message: string;
+}
+
+/** The most faults that are listed: a batch may have one in each member. */
+const issuesMax = 20;
+
+/** The parsed form of an empty part, by schema. Most requests have no query. */
+const parsedEmpty = new WeakMap<z.ZodType, unknown>();
+
+/** A part of a request, parsed by its schema. Throws the problem `invalid-request`. */
+export function validated<T extends z.ZodType>(
+  schema: T,
+  part: Part,
+  value: Readonly<Record<string, unknown>>,
+): z.output<T> {
+  const kept = isEmpty(value) ? parsedEmpty.get(schema) : undefined;
+  if (kept !== undefined) return kept as z.output<T>;
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw invalidRequest(part, parsed.error.issues);
+  if (isEmpty(value)) parsedEmpty.set(schema, Object.freeze(parsed.data));
+  return parsed.data;
+}
+
+function isEmpty(value: object): boolean {
+  for (const _ in value) return false;
+  return true;
+}
+
+/** The problem for one parameter of the query, or one header. */
+export function invalidParameter(part: Part, name: string, message: string): Problem {
+  return invalidRequest(part, [{ path: [name], message }]);
+}
+
+/** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
+export function invalidBody(issues: readonly Issue[], record?: number): Problem {
+  return invalidRequest("body", issues, record === undefined ? {} : { record });
+}
+
+/** The problem for a part of a request that its schema refuses. */
+export function invalidRequest(part: Part | "body", issues: readonly Issue[], members = {}): Problem {
+  const kind = part === "body" ? "invalid-body" : "invalid-request";
+  const shown = issues.slice(0, issuesMax);
+  const errors = shown.map(({ path, message }) => ({
+    in: part,
+    name: shortened(path.join(".")),
+    message: shortened(message),
+  }));
+  const detail = errors.map(({ name, message }) =>
+    name === "" ? `${part}: ${message}` : `${part} "${name}": ${message}`,
+  );
+  return new Problem(kind, `${detail.join("; ")}.`, { members: { errors, ...members } });
+}

@@ -1,0 +1,208 @@
+import { groupsMax } from "../../core/log/slot.ts";
+import type { ArchiveRule } from "../../core/log/types.ts";
+import type { Options } from "../../core/raft/types.ts";
+import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
+import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
+
+/** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
+const defaults = {
+  PLAN: "free",
+  ELECTION_TIMEOUT_MS,
+  LEADER_REGIONS: "",
+  FOLLOW_WRITERS: "on",
+  TENANT_SHARE,
+  ARCHIVE_AFTER_BYTES: "",
+};
+
+/**
+ * Constants that a test may change, so that it need not wait for minutes or write gigabytes. A variable of the same name does that,
+ * but only on a local cluster: a deployed node ignores it.
+ */
+export const testKnobs = [
+  "HEARTBEAT_MS",
+  "SLEEP_AFTER_MS",
+  "WRITERS_WINDOW_MS",
+  "STORAGE_MAX_BYTES",
+  "SPLIT_WRITES_PER_SECOND",
+  "SPLIT_AFTER_MS",
+  "ARCHIVE_VOLUME_BYTES",
+] as const;
+
+type Knob = (typeof testKnobs)[number];
+
+/** The variables of the Worker that make the options of a node. */
+export type NodeVars = {
+  readonly [Name in keyof typeof defaults | "REGIONS" | "GROUPS" | "LOCAL" | "DISTANT" | Knob]?: string;
+};
+
+/** Options that are the same for all nodes. The rank of each node follows from its region. */
+export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
+  /** How long a leader has to answer a follower's ping, ms: see `FailureDetector`. */
+  readonly pingMs: number;
+  /** Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32). */
+  readonly writesForReads: boolean;
+  /** Preferred regions of the leader, the best first. */
+  readonly leaderRegions: readonly string[];
+  /** Whether leadership goes to where most appends enter. */
+  readonly followWriters: boolean;
+  readonly writers: WriterOptions;
+  /** Requests that a tenant may have under way in one node, if it is alone: see `Shares`. */
+  readonly requestsMax: number;
+  /** The most reads among these requests. */
+  readonly readersMax: number;
+  /** The part of a node's time that a tenant gets while other tenants use the node too: see `Pace`. */
+  readonly tenantShare: number;
+  /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
+  readonly tailEntries: number;
+  /** The same bound in bytes. */
+  readonly tailBytes: number;
+  /** The most dead rows that one cycle checks or removes. */
+  readonly deadRowsMax: number;
+  /** How large the storage of a node can get, including a reserve that records don't use. */
+  readonly storageBytesMax: number;
+  readonly archive: ArchiveOptions;
+  readonly split: SplitOptions;
+}
+
+/** A new node takes about 100 kB. */
+const storageBytesMin = 1_000_000;
+
+/** Leadership moves to a member that carries this many windows. After a move it stays for twice as many windows. */
+const writersWindows = 6;
+
+/** Two heartbeats in a row may be lost or late without an election: see decision 13. */
+const heartbeatsPerTimeout = 4;
+
+/** More than the longest round trip between two regions: see decision 13. */
+const pingMsMin = 500;
+
+/** What Cloudflare lets one object store, and on the free plan the whole account, bytes. */
+const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
+
+/** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
+export function optionsFrom(given: NodeVars): NodeOptions {
+  const vars = { ...defaults, ...given };
+  const constant = (name: Knob, value: number, min = 1): number => {
+    const text = vars.LOCAL === "on" ? vars[name] : undefined;
+    return text === undefined ? value : whole(name, text, min);
+  };
+  const electionTimeoutMs = whole("ELECTION_TIMEOUT_MS", vars.ELECTION_TIMEOUT_MS);
+  const heartbeatMs = constant("HEARTBEAT_MS", Math.ceil(electionTimeoutMs / heartbeatsPerTimeout));
+  if (heartbeatMs * 2 > electionTimeoutMs)
+    throw new RangeError(`ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`);
+  const isPaid = oneOf("PLAN", vars.PLAN, "free", "paid") === "paid";
+  const planBytes = isPaid ? platformBytes.paid : freeShare(vars);
+  return {
+    electionTimeoutMs,
+    heartbeatMs,
+    pingMs: Math.max(heartbeatMs, pingMsMin),
+    // On one machine a write saves no time. On the free plan, reads would use up the rows of the day.
+    writesForReads: isPaid && isDistant(vars),
+    checkQuorum: true,
+    sleepAfterMs: constant("SLEEP_AFTER_MS", 1_000, 0),
+    inflightMax: 8,
+    appendBytesMax: 524_288,
+    uncommittedBytesMax: 16_777_216,
+    tailEntries: 10_000,
+    tailBytes: 67_108_864,
+    deadRowsMax: 250,
+    storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
+    requestsMax: 4_096,
+    readersMax: 2_048,
+    tenantShare: tenantShareOf(vars),
+    leaderRegions: listOf(vars.LEADER_REGIONS),
+    followWriters: oneOf("FOLLOW_WRITERS", vars.FOLLOW_WRITERS, "on", "off") === "on",
+    writers: writerOptions(constant("WRITERS_WINDOW_MS", 10_000)),
+    archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_VOLUME_BYTES", 8_388_608)),
+    split: {
+      // The copy of a split can use up a free account's storage, and its rows for the day.
+      groupsMax: isPaid ? groupsMax : 1,
+      writesPerSecond: constant("SPLIT_WRITES_PER_SECOND", 300),
+      afterMs: constant("SPLIT_AFTER_MS", 180_000),
+    },
+  };
+}
+
+/** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
+function freeShare({ REGIONS = "", GROUPS }: NodeVars): number {
+  const nodes = (listOf(REGIONS).length || 3) * Math.max(1, Number(GROUPS) || 1);
+  return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
+}
+
+/** A volume is read in parts, so that a page does not need all of it. */
+const partBytesMax = 1_048_576;
+
+function archiveOptions(after: string, volumeBytes: number): ArchiveOptions {
+  return {
+    rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
+    volumeBytes,
+    partBytes: Math.min(volumeBytes, partBytesMax),
+    lookMs: 1_000,
+    retryMs: 10_000,
+    patrolMs: 60_000,
+  };
+}
+
+function writerOptions(windowMs: number): WriterOptions {
+  const coolDownMs = 2 * writersWindows * windowMs;
+  return { windowMs, windows: writersWindows, share: 0.6, appendsMin: 10, coolDownMs };
+}
+
+function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
+  const word = words.find((one) => one === value);
+  if (word !== undefined) return word;
+  throw new RangeError(`${name} must be "${words.join('" or "')}", but is ${JSON.stringify(value)}`);
+}
+
+function whole(name: string, value: string, min = 1): number {
+  const number = Number(value);
+  if (value !== "" && Number.isInteger(number) && number >= min) return number;
+  throw new RangeError(`${name} must be a whole number, at least ${min}, but is ${JSON.stringify(value)}`);
+}
+
+function listOf(value: string): readonly string[] {
+  const names = value.split(",").map((name) => name.trim());
+  return names.filter((name) => name !== "");
+}
+
+/** When records are archived, and in which sizes. */
+export interface ArchiveOptions {
+  /** The rule for logs that have none of their own. */
+  readonly rule: ArchiveRule;
+  /** The approximate size of the records in one volume, bytes. */
+  readonly volumeBytes: number;
+  /** The approximate size of the records in one part, bytes. */
+  readonly partBytes: number;
+  /** How often a leader checks some logs for old records, ms. */
+  readonly lookMs: number;
+  /** How long to wait after the archive has failed, ms. */
+  readonly retryMs: number;
+  /** How often a page of object names is scanned for orphans, ms. */
+  readonly patrolMs: number;
+}
+
+/** When leadership should move to the writers. */
+export interface WriterOptions {
+  /** Appends are counted in windows of this length, ms. */
+  readonly windowMs: number;
+  /** How many windows in a row one member must carry. */
+  readonly windows: number;
+  /**
+   * A member carries a window if it has more than this share of the appends. At least 0.5, so that two members can't take turns.
+   */
+  readonly share: number;
+  /** A window with fewer appends does not count. */
+  readonly appendsMin: number;
+  /** The time before the first move, ms. It keeps leadership from moving back at once. */
+  readonly coolDownMs: number;
+}
+
+/** When a group splits by itself. */
+export interface SplitOptions {
+  /** A group does not split by itself if the cluster could then have more groups than this. 1: it never does. */
+  readonly groupsMax: number;
+  /** The mark of load. */
+  readonly writesPerSecond: number;
+  /** How long load or storage must be over its mark, ms. A split that makes no progress for this long is cancelled. */
+  readonly afterMs: number;
+}

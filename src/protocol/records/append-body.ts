@@ -1,0 +1,245 @@
+import { viewOf } from "../../core/log/bytes.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
+import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../core/log/records.ts";
+import { decodeText, isUtf8, parseJson } from "../http/json-text.ts";
+import { mediaTypes, parseMediaType } from "../http/media-type.ts";
+import { Problem } from "../http/problem.ts";
+import { invalidBody } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
+import { liftRecords, type SentBatch, takeLines } from "./json-batch.ts";
+import {
+  batchSources,
+  bytesRecord,
+  lineSource,
+  type RecordInput,
+  recordInput,
+  type Source,
+  toRecord,
+} from "./record-input.ts";
+
+/** The largest JSON or NDJSON body, bytes: room for a full batch with every character escaped. */
+export const JSON_BODY_BYTES_MAX = 8 * 1_048_576;
+
+/** The largest framed body, bytes: room for a full batch. */
+const FRAMED_BODY_BYTES_MAX = BATCH_BYTES_MAX + 4 * BATCH_RECORDS_MAX;
+
+/** The longest value that a problem repeats, characters. */
+const shownValueLengthMax = 200;
+
+/** The body of an append as `application/json`. */
+export const batchInput = z
+  .strictObject({
+    records: z
+      .array(recordInput)
+      .min(1)
+      .max(BATCH_RECORDS_MAX)
+      .describe("They are appended in this order, all or none."),
+  })
+  .openapi("BatchInput", {
+    example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
+  });
+
+/**
+ * The batch in the body of an append, within all limits. Throws the problems of `readBody`, `invalid-body`,
+ * `too-large` and `unsupported-media-type`.
+ */
+export async function readBatch(
+  contentType: string | null,
+  readBody: (bytesMax: number) => Promise<Uint8Array>,
+): Promise<SentBatch> {
+  const { essence, charset } = parseMediaType(contentType);
+  if (essence === mediaTypes.framed) return framedBatch(filled(await readBody(FRAMED_BODY_BYTES_MAX)));
+  const isNdjson = essence === mediaTypes.ndjson;
+  if (!isNdjson && essence !== mediaTypes.json)
+    return batchOf([bytesRecord(filled(await readBody(RECORD_BYTES_MAX)))]);
+  if (charset !== null && charset !== "utf-8")
+    throw new Problem("unsupported-media-type", "JSON must be UTF-8.");
+  const bytes = filled(await readBody(JSON_BODY_BYTES_MAX));
+  const text = decodeText(bytes);
+  if (isNdjson) return takeLines(bytes) ?? batchOf(ndjsonBatch(text));
+  return onlyRecords(bytes) ?? batchOf(jsonBatch(text));
+}
+
+/** The batch in an object whose only member is `records`. Null: the body must be parsed. */
+function onlyRecords(bytes: Uint8Array): SentBatch | null {
+  const lifted = liftRecords(bytes);
+  return lifted?.rest.replace(/[ \t\r\n]+/g, "") === '{"records":[]}' ? lifted.batch : null;
+}
+
+/** The records of a parsed batch, within its limits. Throws the problems `invalid-body` and `too-large`. */
+export function toBatch(inputs: readonly RecordInput[], sources: readonly Source[]): readonly LogRecord[] {
+  return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
+}
+
+/** A batch of these records. If all are JSON values, a log of JSON accepts it. */
+export function batchOf(records: readonly LogRecord[]): SentBatch {
+  const isJson = records.every(({ format }) => format === "json");
+  const contentType = isJson ? mediaTypes.json : null;
+  return { count: records.length, records: encodeRecords(records), contentType };
+}
+
+function filled(body: Uint8Array): Uint8Array {
+  if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
+  return body;
+}
+
+function jsonBatch(text: string): readonly LogRecord[] {
+  const value = parseJson(text);
+  if (typeof value !== "object" || value === null || !("records" in value)) throw noEnvelope(text);
+  // A huge array is refused before its records are checked.
+  if (Array.isArray(value.records) && value.records.length > BATCH_RECORDS_MAX) throw tooMany();
+  const parsed = batchInput.safeParse(value);
+  if (!parsed.success) throw invalidBatch(parsed.error);
+  return toBatch(parsed.data.records, batchSources(text));
+}
+
+/** A client that sends a bare value probably wants to append it, so the problem says how. */
+function noEnvelope(text: string): Problem {
+  const value = text.length <= shownValueLengthMax ? text.trim() : "…";
+  const detail = `A body of application/json is {"records":[…]}. To append one JSON value send {"records":[{"json":${value}}]}; to append the body as it is, give it another Content-Type, such as text/plain.`;
+  return new Problem("invalid-body", detail);
+}
+
+function ndjsonBatch(text: string): readonly LogRecord[] {
+  const lines = filledLines(text);
+  if (lines.length === 0) throw new Problem("invalid-body", "The body has blank lines only.");
+  const records = lines.map(({ number, text: line }, at) => {
+    const parsed = recordInput.safeParse(
+      parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
+    );
+    if (!parsed.success) throw invalidLine(parsed.error, number, at);
+    return toRecord(parsed.data, lineSource(line, at), at);
+  });
+  return withinLimits(records);
+}
+
+/** The lines that are not blank, with their numbers, from 1. Throws `too-large` before it has read too many. */
+function filledLines(text: string): readonly { readonly number: number; readonly text: string }[] {
+  const lines = [];
+  for (let start = 0, number = 1; start < text.length; number += 1) {
+    const newline = text.indexOf("\n", start);
+    const end = newline === -1 ? text.length : newline;
+    const line = text.slice(start, end);
+    if (!/^[ \t\r]*$/.test(line)) lines.push({ number, text: line });
+    if (lines.length > BATCH_RECORDS_MAX) throw tooMany();
+    start = end + 1;
+  }
+  return lines;
+}
+
+function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
+  assertSizes(records.map(recordBytes));
+  return records;
+}
+
+/** A hint for a record of the wrong shape. */
+const recordForms =
+  'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers": put a value of your own into "json".';
+
+/** Conditions apply to the whole request, so they belong in the query. */
+const conditions = ["close", "expected_seq", "fencing_token"];
+
+type Issue = z.core.$ZodIssue;
+
+/** The problem for a JSON body of the wrong shape. It says how to send what was probably meant. */
+function invalidBatch({ issues }: z.ZodError): Problem {
+  const position = issues[0]?.path[1];
+  const problem = invalidBody(issues, typeof position === "number" ? position : undefined);
+  const moved = issues.filter(({ path }) => path.length === 0).flatMap(unknownKeys);
+  const condition = moved.find((key) => conditions.includes(key));
+  if (condition !== undefined)
+    return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
+  return hasWrongShape(issues, 2) ? hinted(problem, recordForms) : problem;
+}
+
+/** The problem for a line of NDJSON. `record` is its position in the batch. */
+function invalidLine({ issues }: z.ZodError, line: number, record: number): Problem {
+  const placed = issues.map(({ path, message }) => ({ path: [record, ...path], message }));
+  const { options } = invalidBody(placed, record);
+  const faults = issues.map(({ path, message }) =>
+    path.length === 0 ? message : `"${path.join(".")}" ${message}`,
+  );
+  const detail = `Line ${line}, record ${record}: ${faults.join("; ")}.`;
+  const problem = new Problem("invalid-body", detail, { members: { ...options.members, line } });
+  return hasWrongShape(issues, 0) ? hinted(problem, recordForms) : problem;
+}
+
+/** Whether a record is not an object, or has unknown members. `depth` is the length of a record's path. */
+function hasWrongShape(issues: readonly Issue[], depth: number): boolean {
+  const codes = issues.filter(({ path }) => path.length === depth).map(({ code }) => code);
+  return codes.includes("unrecognized_keys") || codes.includes("invalid_type");
+}
+
+function unknownKeys(issue: Issue): readonly string[] {
+  return issue.code === "unrecognized_keys" ? issue.keys : [];
+}
+
+function hinted({ kind, message, options }: Problem, hint: string): Problem {
+  return new Problem(kind, `${message} ${hint}`, options);
+}
+
+const lengthBytes = 4;
+
+/**
+ * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if it is UTF-8.
+ * Changes `body`. Throws `invalid-body` and `too-large`.
+ */
+function framedBatch(body: Uint8Array): SentBatch {
+  const sizes = takeSizes(body);
+  assertSizes(sizes);
+  const areTexts = isUtf8(body);
+  const batch = new BatchWriter(sizes.length, body.length);
+  let start = 0;
+  for (const size of sizes) {
+    start += lengthBytes;
+    const end = start + size;
+    const isText = areTexts || isUtf8(body.subarray(start, end));
+    batch.add(isText ? "text" : "binary", [], body, start, end);
+    start = end;
+  }
+  return { ...batch.finish(), contentType: null };
+}
+
+/** The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all records are UTF-8. */
+function takeSizes(body: Uint8Array): readonly number[] {
+  const view = viewOf(body);
+  const sizes: number[] = [];
+  for (let at = 0; at < body.length; ) {
+    if (sizes.length === BATCH_RECORDS_MAX) throw tooMany();
+    const left = body.length - at - lengthBytes;
+    const size = left < 0 ? 0 : view.getUint32(at);
+    if (size > left) throw cutOff(sizes.length, size, left);
+    view.setUint32(at, 0);
+    sizes.push(size);
+    at += lengthBytes + size;
+  }
+  return sizes;
+}
+
+function cutOff(record: number, size: number, left: number): Problem {
+  const detail =
+    left < 0
+      ? `The length of record ${record} is cut off: it has ${lengthBytes} bytes.`
+      : `Record ${record} should have ${size} bytes, but the body ends after ${left}.`;
+  return new Problem("invalid-body", detail, { members: { record } });
+}
+
+/** Throws `too-large` unless records of these sizes, in bytes, may be one batch. */
+function assertSizes(sizes: readonly number[]): void {
+  let sum = 0;
+  for (const [record, bytes] of sizes.entries()) {
+    if (bytes > RECORD_BYTES_MAX) throw tooLarge(`Record ${record}`, bytes, RECORD_BYTES_MAX, { record });
+    sum += bytes;
+  }
+  if (sum > BATCH_BYTES_MAX) throw tooLarge("The batch", sum, BATCH_BYTES_MAX);
+}
+
+function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): Problem {
+  const detail = `${what} has ${bytes} bytes; it may have ${bytes_max}.`;
+  return new Problem("too-large", detail, { members: { ...members, bytes, bytes_max } });
+}
+
+function tooMany(): Problem {
+  const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
+  return new Problem("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });
+}

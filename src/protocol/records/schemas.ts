@@ -1,0 +1,66 @@
+import type { Appended } from "../../core/log/outcome.ts";
+import * as z from "../http/zod.ts";
+
+export const appendedExample = {
+  ...{ start: 0, end: 2, tail: 2, index: 3, term: 1, timestamp: 1_767_225_600_000 },
+  ...{ duplicate: false, closed: false },
+};
+
+/** Where the records of an append are. */
+export const appendOutput = z
+  .object({
+    start: z.int().min(0).describe("The first record's sequence number."),
+    end: z.int().min(0).describe("The sequence number after the last record."),
+    tail: z.int().min(0).describe("The next sequence number right after this append."),
+    index: z.int().min(1).describe("A read with this `min_index` sees the records."),
+    term: z.int().min(1).describe("The term of the leader."),
+    timestamp: z.int().describe("The time of the records, ms since the epoch."),
+    duplicate: z.boolean().describe("The batch was there already: these are its positions."),
+    closed: z.boolean().describe("The log is closed now."),
+    created: z
+      .literal(true)
+      .optional()
+      .describe("This append has created the log. A duplicate does not say so."),
+  })
+  .openapi("Appended", { example: appendedExample });
+
+export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
+  const { start, end, tail, index, term, timestamp, duplicate, closed, created } = appended;
+  return { start, end, tail, index, term, timestamp, duplicate, closed, ...(created && { created }) };
+}
+
+/** A record in JSON, in the form in which it was sent. */
+export const recordOutput = z
+  .object({
+    seq: z.int().min(0).describe("Its sequence number."),
+    timestamp: z.int().describe("The leader's clock, ms since the epoch; never decreasing within a log."),
+    headers: z.record(z.string(), z.string()).describe("Its headers, as they were sent."),
+    data: z.string().optional().describe("A text."),
+    json: z.unknown().optional().describe("Any JSON value, as the text that was sent."),
+    base64: z.string().optional().describe("Bytes."),
+  })
+  .openapi("Record", {
+    example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
+    description: "Exactly one of `data`, `json` and `base64`.",
+  });
+
+/** A log's snapshot in JSON. */
+export const snapshotOutput = z
+  .object({
+    before: z.int().min(0).describe("The value is the state that the records before this one result in."),
+    timestamp: z.int().describe("When it was stored, ms since the epoch."),
+    ...recordOutput.pick({ data: true, json: true, base64: true }).shape,
+  })
+  .openapi("Snapshot", {
+    example: { before: 2, timestamp: 1767225600000, json: { count: 2 } },
+    description:
+      "The state of an application at a place in its log. Exactly one of `data`, `json` and `base64`.",
+  });
+
+/** The member `snapshot` of a page. */
+export const snapshotOfPage = z
+  .union([snapshotOutput, z.null()])
+  .optional()
+  .describe(
+    "Only at the start of a read from `snapshot`: the state before the records. Null: there is none.",
+  );

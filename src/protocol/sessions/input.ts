@@ -1,0 +1,189 @@
+import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
+import type { ProducerTuple } from "../../core/log/types.ts";
+import { parseJson, signsIn } from "../http/json-text.ts";
+import { fencingToken, isLogName, logName, producerId } from "../http/parameters.ts";
+import type { Problem } from "../http/problem.ts";
+import { isProducerId } from "../http/producer-id.ts";
+import { invalidBody } from "../http/validation.ts";
+import * as z from "../http/zod.ts";
+import { batchOf, toBatch } from "../records/append-body.ts";
+import { liftRecords, type SentBatch } from "../records/json-batch.ts";
+import { batchSources, recordInput } from "../records/record-input.ts";
+import type { PageStart } from "../transport/requests.ts";
+import { sessionLimits, TAIL_CREDIT } from "./protocol.ts";
+
+const utf8 = new TextEncoder();
+
+const natural = z.int().min(0);
+const log = logName.openapi({ description: "The log's name." });
+const tailId = natural.describe("The client's number for the tail.");
+
+const start = z
+  .union([
+    natural,
+    z.enum(["earliest", "tail", "snapshot"]),
+    z.strictObject({ last: natural.min(1) }),
+    z.strictObject({ time: natural }),
+  ])
+  .transform((from): PageStart => {
+    if (typeof from === "number") return { at: "seq", seq: from };
+    if (typeof from === "string") return { at: from };
+    return "last" in from ? { at: "last", count: from.last } : { at: "time", timestamp: from.time };
+  });
+
+const append = z
+  .strictObject({
+    kind: z.literal("append"),
+    id: natural.describe("The client's number for the append."),
+    log,
+    records: z.array(recordInput).min(1).max(BATCH_RECORDS_MAX),
+    expected_seq: natural.optional().openapi({ description: "Append only if this is the log's tail." }),
+    fencing_token: fencingToken.optional(),
+    producer: z
+      .strictObject({ id: producerId, epoch: natural, seq: natural })
+      .optional()
+      .openapi({ description: "With a producer, the append happens exactly once." }),
+    close: z
+      .boolean()
+      .default(false)
+      .openapi({ description: "Close the log permanently with this batch.", default: false }),
+  })
+  .openapi("SessionAppend", { description: "An append, as over HTTP." });
+
+const tail = z
+  .strictObject({
+    kind: z.literal("tail"),
+    tail: tailId,
+    log,
+    from: start.default({ at: "tail" }).openapi({
+      description:
+        "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
+      default: "tail",
+    }),
+    credit: natural.max(sessionLimits.credit).default(TAIL_CREDIT).openapi({
+      description: "Bytes that may be sent.",
+      default: TAIL_CREDIT,
+    }),
+  })
+  .openapi("SessionTail", { description: "Follows a log." });
+
+const credit = z
+  .strictObject({ kind: z.literal("credit"), tail: tailId, bytes: natural.min(1) })
+  .openapi("SessionCredit", { description: "Gives credit: `bytes` more bytes may be sent." });
+const untail = z
+  .strictObject({ kind: z.literal("untail"), tail: tailId })
+  .openapi("SessionUntail", { description: "Ends a tail." });
+const ping = z
+  .strictObject({ kind: z.literal("ping") })
+  .openapi("SessionPing", { description: "Asks for a `pong`." });
+
+/** A message of a client in a session. */
+export const clientMessage = z
+  .discriminatedUnion("kind", [append, tail, credit, untail, ping])
+  .openapi("SessionClientMessage");
+
+/** An append of a client. `batch` gives its records, and throws the problems of `toBatch`. */
+export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
+export type TailMessage = z.output<typeof tail>;
+type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
+
+/** The request, or the tail, that a message is about. */
+type Subject = { readonly id: number } | { readonly tail: number };
+
+/** An invalid request whose `id` or `tail` is valid. */
+type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: Problem };
+
+/** The requests, which are answered in their order. */
+export type RequestMessage = AppendMessage | TailMessage | z.output<typeof untail> | InvalidMessage;
+
+/** The subject of an answer or an error. */
+export function subjectOf(message: RequestMessage): Subject {
+  return "id" in message ? { id: message.id } : { tail: message.tail };
+}
+
+const request = z.union([
+  z.object({ kind: z.literal("append"), id: natural }),
+  z.object({ kind: z.literal("tail"), tail: natural }),
+]);
+
+/**
+ * Parses a client's message. Null: its subject is not known, or it is long and not an append. `onParsed` gets the number of
+ * values that had to be parsed.
+ */
+export function parseMessage(
+  text: string,
+  onParsed?: (values: number) => void,
+): ClientMessage | InvalidMessage | null {
+  const common = commonAppend(text, onParsed);
+  if (common !== null) return common;
+  onParsed?.(signsIn(text));
+  const value = jsonOf(text);
+  if (text.length > sessionLimits.shortCharacters && Object(value).kind !== "append") return null;
+  const parsed = clientMessage.safeParse(value);
+  if (parsed.success) return withBatch(parsed.data, text);
+  const subject = request.safeParse(value);
+  if (!subject.success) return null;
+  return { ...subject.data, kind: "invalid", problem: invalidBody(parsed.error.issues) };
+}
+
+const liftedAppend = append.extend({ records: z.array(z.unknown()).max(0) });
+
+/** An append whose records need not be parsed; null: any other message. */
+function commonAppend(text: string, onParsed?: (values: number) => void): AppendMessage | null {
+  const lifted = liftRecords(utf8.encode(text), onParsed);
+  if (lifted === null) return null;
+  const batch = (): SentBatch => lifted.batch;
+  const value = jsonOf(lifted.rest);
+  if (isPlainAppend(value)) {
+    const { kind, id, log, producer } = value;
+    return { kind, id, log, ...(producer && { producer }), close: false, batch };
+  }
+  const parsed = liftedAppend.safeParse(value);
+  return parsed.success ? { ...parsed.data, batch } : null;
+}
+
+function withBatch(message: z.output<typeof clientMessage>, text: string): ClientMessage {
+  if (message.kind !== "append") return message;
+  return { ...message, batch: () => batchOf(toBatch(message.records, batchSources(text))) };
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return parseJson(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** An append without its records. It may have a producer, but no other condition. */
+interface PlainAppend {
+  readonly kind: "append";
+  readonly id: number;
+  readonly log: string;
+  readonly producer?: ProducerTuple;
+}
+
+/**
+ * Whether a message is a valid plain append whose `records` are empty. Almost all messages are such appends. Checking one with
+ * the schema would take a third of the time that is needed to read it.
+ */
+function isPlainAppend(value: unknown): value is PlainAppend {
+  if (!isObject(value)) return false;
+  const { kind, id, log, records, producer } = value;
+  const members = producer === undefined ? 4 : 5;
+  if (kind !== "append" || !Array.isArray(records) || Object.keys(value).length !== members) return false;
+  return isNatural(id) && isLogName(log) && (producer === undefined || isProducer(producer));
+}
+
+function isProducer(value: unknown): boolean {
+  if (!isObject(value) || Object.keys(value).length !== 3) return false;
+  return isProducerId(value.id) && isNatural(value.epoch) && isNatural(value.seq);
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
+
+function isNatural(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
+}

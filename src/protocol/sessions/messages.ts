@@ -1,0 +1,144 @@
+import { ByteWriter } from "../../core/log/bytes.ts";
+import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
+import type { Page } from "../transport/requests.ts";
+import type { ServerMessage } from "./output.ts";
+import type { TailEnd, TailPosition } from "./protocol.ts";
+import { type Face, sessionLimits } from "./protocol.ts";
+
+/** The first message of a session: the limits for its client. */
+export const welcomeText = textOf({
+  kind: "welcome",
+  requests_max: sessionLimits.requests,
+  characters_max: sessionLimits.characters,
+  message_characters_max: sessionLimits.messageCharacters,
+  tails_max: sessionLimits.tails,
+  credit_max: sessionLimits.credit,
+});
+
+export const pingText = JSON.stringify({ kind: "ping" });
+export const pongText = textOf({ kind: "pong" });
+
+/** A tail has begun. */
+export function tailingText(tail: number, { next, credit, catchUpTo = next }: TailPosition): string {
+  return textOf({ kind: "tailing", tail, next, log_tail: catchUpTo, credit });
+}
+
+export function textOf(message: ServerMessage): string {
+  return JSON.stringify(message);
+}
+
+/** The records of a page as they are sent, and the credit that they use, bytes. */
+interface TailOutput {
+  readonly message: string | Uint8Array;
+  readonly bytes: number;
+}
+
+/** The format of a tail's output. */
+export interface TailFormat {
+  records(tail: number, page: Page): TailOutput;
+  /** Says that the tail has sent what the log had when the tail began. Absent: the client sees that from `log_tail`. */
+  readonly caughtUp?: (next: number) => Uint8Array;
+  /** The last message of a tail. Null: it ends without one. */
+  end(
+    tail: number,
+    why: TailEnd,
+    at: Pick<TailPosition, "next" | "awaitsSnapshot">,
+  ): string | Uint8Array | null;
+}
+
+/**
+ * The message that follows a page with which a tail reaches `catchUpTo`, the end that its log had when it began. Undefined: the page
+ * ends before that, the tail has caught up earlier and has no `catchUpTo`, or the format has no such message.
+ */
+export function caughtUpAfter(
+  format: TailFormat,
+  { next }: Page,
+  catchUpTo = Infinity,
+): Uint8Array | undefined {
+  return next >= catchUpTo ? format.caughtUp?.(next) : undefined;
+}
+
+/** Messages of a session; the credit counts the bytes of the records as they are sent. */
+export const messageFormat: TailFormat = {
+  records(tail, page) {
+    const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
+    return kept.tail === tail ? kept.output : recordsOutput(tail, page);
+  },
+  end(tail, why, { next }) {
+    return textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next });
+  },
+};
+
+/** Server-sent events; the credit counts their bytes. */
+const eventFormat: TailFormat = {
+  records(_tail, page) {
+    const message = onceForAll(chunks, page, pageEvents);
+    return { message, bytes: message.length };
+  },
+  caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
+  end(_tail, why, { next, awaitsSnapshot }) {
+    // A stream that ends without an event makes its reader connect again.
+    if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
+    // An id would make the reader come back without asking for the snapshot.
+    if (awaitsSnapshot) return null;
+    const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
+    return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
+  },
+};
+
+/** A bell rings once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
+const bellFormat: TailFormat = {
+  records: () => ({ message: "news", bytes: 1 }),
+  end: (_tail, { kind }) => (kind === "moved" ? kind : null),
+};
+
+export const formats: Readonly<Record<Face, TailFormat>> = {
+  session: messageFormat,
+  tail: messageFormat,
+  events: eventFormat,
+  bell: bellFormat,
+};
+
+const utf8 = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/**
+ * The message for each page, for only one tail number, because most sessions use the same number. Messages for other numbers are
+ * not kept, because there may be thousands.
+ */
+const messages = new WeakMap<Page, { readonly tail: number; readonly output: TailOutput }>();
+const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
+const chunks = new WeakMap<Page, Uint8Array>();
+
+/** A page goes to all subscribers at the same position, and is formatted only once. */
+function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) => T): T {
+  const before = made.get(page);
+  if (before !== undefined) return before;
+  const value = make(page);
+  made.set(page, value);
+  return value;
+}
+
+function recordsOutput(tail: number, page: Page): TailOutput {
+  const { text, bytes } = onceForAll(texts, page, pageText);
+  return { message: `{"kind":"records","tail":${tail},${text}`, bytes };
+}
+
+function pageText(page: Page): { readonly text: string; readonly bytes: number } {
+  const end = `],"next":${page.next},"log_tail":${page.tail},"bytes":`;
+  const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
+  return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
+}
+
+/** A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
+function pageEvents(page: Page): Uint8Array {
+  const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
+  if (page.snapshot)
+    out.text(`id: ${page.from}\nevent: snapshot\ndata: ${snapshotJson(page.snapshot, true)}\n\n`);
+  const json = new RecordJson(out, { isLine: true });
+  eachRecord(page, (batch, seq, timestamp) => {
+    out.text(`id: ${seq + 1}\nevent: record\ndata: `);
+    json.write(batch, seq, timestamp);
+    out.text("\n\n");
+  });
+  return out.finish();
+}

@@ -1,0 +1,302 @@
+/// <reference lib="esnext.typedarrays" />
+
+import { isRefused } from "../../core/log/outcome.ts";
+import { clusterNameOf } from "../../core/log/slot.ts";
+import type { Identity } from "../../core/raft/configuration.ts";
+import type { Message } from "../../core/raft/messages.ts";
+import type { AnswerOf } from "./answers.ts";
+import { decodeMessages, encodeMessages } from "./message-codec.ts";
+import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
+import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./requests.ts";
+import type { Status } from "./status.ts";
+import { type After, Clocks } from "./time.ts";
+import { reach, TransportError } from "./transport-error.ts";
+
+/** How much longer than the node's own time limit the caller waits for an answer, ms. */
+const graceMs = 500;
+
+/** How long a node has for a call that is not a request, such as for its status, ms. */
+const controlTimeoutMs = 5_000;
+
+/** The paths that a node's object serves; no route from outside leads to them. */
+export const paths = {
+  messages: "/messages",
+  call: "/call",
+  status: "/status",
+  prepare: "/prepare",
+  start: "/start",
+  witness: "/witness",
+  jurisdiction: "/jurisdiction",
+  erase: "/erase",
+  abort: "/abort",
+  socket: "/socket",
+} as const;
+
+/** A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays broken. */
+export interface NodeLink {
+  /** The node's name, for errors. */
+  readonly name: string;
+  readonly stub: DurableObjectStub;
+  /** Sets the time limits. Without it, each call has a timer of its own. */
+  readonly after?: After;
+}
+
+/** A link for messages and requests. The runtime must not repeat them: see decision 22. */
+export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, after?: After): NodeLink {
+  return { ...openLink(nodes, address, { maxRetries: 0 }), ...(after && { after }) };
+}
+
+function openLink(
+  nodes: DurableObjectNamespace,
+  { cluster, id, region }: NodeAddress,
+  retry: DurableObjectRetryOptions = {},
+): NodeLink {
+  const name = `${cluster}/${id}`;
+  return { name, stub: stubOf(nodes, name, region, retry) };
+}
+
+/** The stub of an object, which is placed in `region` when it is first reached. The region may be empty. */
+export function stubOf(
+  objects: DurableObjectNamespace,
+  name: string,
+  region = "",
+  retry: DurableObjectRetryOptions = {},
+) {
+  const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
+  return objects.get(objects.idFromName(name), { ...hint, retry });
+}
+
+/**
+ * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
+ * even if their clusters have the same name. All groups of a cluster have the same prefix, so that a split moves no object.
+ */
+export function archivePrefix(nodes: DurableObjectNamespace, group: string): string {
+  const cluster = clusterNameOf(group);
+  return `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
+}
+
+/** Sends messages to a peer and returns its answers. Throws `TransportError`. */
+export async function sendMessages(
+  link: NodeLink,
+  messages: readonly Message[],
+  timeoutMs: number,
+): Promise<readonly Message[]> {
+  return post(link, paths.messages, carrying(encodeMessages(messages)), timeoutMs, decodeMessages);
+}
+
+/** Shared by all requests of this isolate. */
+const clocks = new Clocks();
+
+/**
+ * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock. Throws
+ * `TransportError` if the request may have been carried out. A limit of the account is always a `Failure`, so that a node
+ * can pass it on.
+ */
+export async function askNode<R extends Request>(
+  link: NodeLink,
+  request: R,
+  options: Omit<NodeCall, "request">,
+): Promise<Reply<AnswerOf<R>>> {
+  const firstAt = Date.now();
+  for (let sentAt = firstAt; ; sentAt = Date.now()) {
+    const timeoutMs = Math.max(0, options.timeoutMs - (sentAt - firstAt));
+    const reply = await askOnce(link, dated(request, link.name, firstAt), { ...options, timeoutMs });
+    if (!("arrivedAt" in reply)) return reply;
+    const { arrivedAt } = reply;
+    const isRight = clocks.heard(link.name, { sentAt, arrivedAt, answeredAt: Date.now() });
+    // If the request was refused because of a wrong `beganAt`, nothing has happened. Ask again, with the corrected clock.
+    if (isRight || timeoutMs === 0 || !isAboutTime(reply.answer)) return reply;
+  }
+}
+
+/** The same request, with `beganAt` on the node's clock. */
+function dated<R extends Request>(request: R, node: string, sentAt: number): R {
+  if (request.kind !== "command" && request.kind !== "commands") return request;
+  const { beganAt = sentAt } = request;
+  return { ...request, beganAt: beganAt === null ? null : clocks.there(node, beganAt) };
+}
+
+function isAboutTime(answer: Answer): boolean {
+  if (answer.kind === "failure") return answer.reason === "undated";
+  if (answer.kind === "outcomes") return answer.answers.every(isAboutTime);
+  return (
+    answer.kind === "outcome" && isRefused(answer.outcome) && answer.outcome.refusal.reason === "overtaken"
+  );
+}
+
+/** A refusal by the platform or by an HTTP status has no `arrivedAt`. */
+async function askOnce<R extends Request>(
+  link: NodeLink,
+  request: R,
+  options: Omit<NodeCall, "request">,
+): Promise<DatedReply<AnswerOf<R>> | Reply<Failure>> {
+  const body = encodeCall({ request, ...options });
+  const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
+  try {
+    return await post(link, paths.call, carrying(body), options.timeoutMs + graceMs, decode);
+  } catch (error) {
+    if (!(error instanceof TransportError)) throw error;
+    const { refusal, limit } = error;
+    if (refusal === null && limit === undefined) throw error;
+    const isRead = request.kind === "query" || request.kind === "read-index" || request.kind === "leader";
+    const reason = refusal ?? (isRead ? "account-limit" : "outcome-unknown");
+    const answer = { kind: "failure", reason, leader: null, ...(limit && { limit }) } as const;
+    return { answer, members: null };
+  }
+}
+
+/** Null for a node that belongs to no cluster. Throws `TransportError`. */
+export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
+  return control(nodes, address, paths.status);
+}
+
+/** Gives a node its identity; it stays silent. False if it has another identity already. Throws `TransportError`. */
+export async function prepareNode(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  identity: Identity,
+): Promise<boolean> {
+  return control(nodes, address, paths.prepare, identity);
+}
+
+/** Starts a prepared node. False if it was never prepared. Throws `TransportError`. */
+export async function startNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<boolean> {
+  return control(nodes, address, paths.start);
+}
+
+/** What the witness of a group remembers (decision 3). */
+export interface Witnessed {
+  /** How many groups the cluster had at its bootstrap. */
+  readonly groups: number;
+  /** The highest number of a node that was set up for the group. It never goes back. */
+  readonly lastId: number;
+}
+
+/** Asks a witness, which first stores `news`. Null: it has never stored any. Throws `TransportError`. */
+export function askWitness(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  news: Witnessed | null,
+): Promise<Witnessed | null> {
+  return control(nodes, address, paths.witness, { news });
+}
+
+/**
+ * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or a witness. Null: it knows
+ * of no cluster. Such an object stores `mark`, if there is one, and never becomes a node. Throws `TransportError`.
+ */
+export function jurisdictionAt(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  mark: string | null,
+): Promise<string | null> {
+  return control(nodes, address, paths.jurisdiction, { mark });
+}
+
+/**
+ * Erases all that an object holds. The first call restarts a node, so only the second call gets an answer. Throws
+ * `TransportError`.
+ */
+export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
+  const erase = () => control(nodes, address, paths.erase);
+  await erase().catch(erase);
+}
+
+/**
+ * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts. Otherwise it gives the
+ * reason. Throws `TransportError`.
+ */
+export async function openSocket(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  opening: string,
+  timeoutMs: number,
+  after?: After,
+): Promise<Response> {
+  const url = urlOf(`${paths.socket}?${new URLSearchParams({ opening })}`);
+  const headers = { Upgrade: "websocket" };
+  const { name, stub } = openLink(nodes, address);
+  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), after);
+}
+
+/** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */
+export async function abortNode(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  erase = false,
+): Promise<void> {
+  const path = erase ? `${paths.abort}?erase` : paths.abort;
+  await post(openLink(nodes, address), path, { body: "" }, graceMs, parse).catch((error: unknown) => {
+    // The object dies before it can answer.
+    if (!(error instanceof TransportError)) throw error;
+  });
+}
+
+/** A call that is not a request. Its body and its answer are JSON, or empty. */
+async function control<T>(
+  nodes: DurableObjectNamespace,
+  address: NodeAddress,
+  path: string,
+  sent?: object,
+): Promise<T> {
+  const body = sent === undefined ? "" : JSON.stringify(sent);
+  return post(openLink(nodes, address), path, { body }, controlTimeoutMs, parse<T>);
+}
+
+function post<T>(
+  { name, stub, after }: NodeLink,
+  path: string,
+  carried: RequestInit,
+  timeoutMs: number,
+  decode: (body: Uint8Array) => T,
+): Promise<T> {
+  const use = async (signal: AbortSignal): Promise<T> => {
+    // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
+    const response = await stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
+    const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
+    if (response.ok) return decode(body);
+    const refusal = refusals[response.status] ?? null;
+    throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
+  };
+  return reach(`node ${name}`, timeoutMs, use, after);
+}
+
+/** Why a node refuses a request, by the status of its answer. Nothing has happened. */
+const refusals: Readonly<Record<number, FailureReason>> = {
+  // The node runs an older version, which does not know the request.
+  400: "upgrade-under-way",
+};
+
+const origin = "https://node";
+
+const urlOf = (path: string): string => `${origin}${path}`;
+
+/** The path of a request to a node's object: one of `paths`. */
+export function pathOf({ url }: globalThis.Request): string {
+  const query = url.indexOf("?");
+  return url.slice(origin.length, query === -1 ? undefined : query);
+}
+
+const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;
+
+/** A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the call. */
+const bytesMax = 2_048;
+
+const header = "Short-Body";
+
+/** The headers that carry a body; null if it is too long for them. */
+export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
+  return body.length > bytesMax ? null : { [header]: body.toBase64() };
+}
+
+/** How a call carries its body: in the headers if it is short. */
+function carrying(body: Uint8Array): RequestInit {
+  const headers = inHeaders(body);
+  return headers === null ? { body } : { headers };
+}
+
+/** The body in a message's headers; null if it has none there. */
+export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
+  const text = headers.get(header);
+  return text === null ? null : Uint8Array.fromBase64(text);
+}

@@ -1,0 +1,106 @@
+import {
+  type Codec,
+  CodecError,
+  fromEntry,
+  type Layout,
+  listOf,
+  pack,
+  toEntry,
+  toList,
+  toNatural,
+  toRaftIndex,
+  tuple,
+  unpack,
+} from "../../core/log/packed.ts";
+import type { Message } from "../../core/raft/messages.ts";
+import type { Fault } from "../../core/raft/types.ts";
+
+type Layouts = { readonly [M in Message as M["type"]]: Layout<Omit<M, "type" | "from" | "to" | "term">> };
+
+const number = toNatural;
+const index = toRaftIndex;
+const flag: Codec<boolean> = { write: Number, read: (field) => field === 1 };
+const fault: Codec<Fault> = {
+  write: (given) => Number(given === "damaged"),
+  read: (field) => (field === 1 ? "damaged" : "storage-lost"),
+};
+const entries = listOf({ write: fromEntry, read: toEntry });
+
+/**
+ * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields. So the order of the
+ * types and of their fields is part of the wire format: add only at the end.
+ */
+const layouts: Layouts = {
+  PreVote: { lastIndex: index, lastTerm: number, configurationIndex: index },
+  PreVoteResponse: { granted: flag },
+  RequestVote: {
+    lastIndex: index,
+    lastTerm: number,
+    isTransfer: flag,
+    configurationIndex: index,
+  },
+  RequestVoteResponse: { granted: flag },
+  AppendEntries: {
+    prevIndex: index,
+    prevTerm: number,
+    commitIndex: index,
+    round: number,
+    entries,
+    configurationIndex: index,
+    sleep: flag,
+  },
+  AppendEntriesAccepted: {
+    round: number,
+    matchIndex: index,
+    asleep: flag,
+    hasReaders: flag,
+    storageBytes: number,
+    format: number,
+  },
+  AppendEntriesRejected: {
+    round: number,
+    prevIndex: index,
+    hintIndex: index,
+    hintTerm: number,
+    commitIndex: index,
+  },
+  TimeoutNow: { lastIndex: index },
+  InstallSnapshot: {
+    prevIndex: index,
+    lastIndex: index,
+    lastTerm: number,
+    snapshotIndex: index,
+    checksum: number,
+    configurationIndex: index,
+    entries,
+  },
+  InstallSnapshotResponse: { prevIndex: index, commitIndex: index },
+  Removed: {},
+  Faulty: { fault },
+  LeaderDurable: { index },
+};
+
+const types = Object.keys(layouts) as Message["type"][];
+
+/** The codec of each type, by the position of the type. */
+const codecs = types.map((type, tag) => {
+  const head = { type: { write: () => tag, read: () => type }, from: number, to: number, term: number };
+  return tuple<Message>({ ...head, ...layouts[type] } as Layout<Message>);
+});
+
+function codecAt(tag: number): Codec<Message> {
+  const codec = codecs[tag];
+  if (codec === undefined) throw new CodecError("a message's type is not known");
+  return codec;
+}
+
+/** Messages as the body of one fetch. */
+export const encodeMessages = (messages: readonly Message[]): Uint8Array =>
+  pack(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
+
+/**
+ * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are ignored. The data of
+ * entries are views on `body`. Throws `CodecError`.
+ */
+export const decodeMessages = (body: Uint8Array): Message[] =>
+  unpack(body).map((packed) => codecAt(toNatural(toList(packed)[0])).read(packed));

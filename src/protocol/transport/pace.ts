@@ -1,0 +1,242 @@
+import { lowered } from "../../core/soft-invariant.ts";
+import type { QueryResult } from "./requests.ts";
+import { type After, Clock } from "./time.ts";
+
+/**
+ * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock stands still while code
+ * runs, so nothing can be measured. A write also pays for its messages to the other nodes.
+ */
+export const costMs = {
+  request: 1,
+  write: 2,
+  /** One of several commands in a request, a message of a session, or a page of a tail. */
+  item: 0.05,
+  /** A row that is read: a batch, a log of a list, a document. */
+  row: 0.03,
+  /** A path that is matched against a subscription. */
+  match: 0.002,
+  /** A record of a page, or a JSON value that is parsed. */
+  value: 0.001,
+  byteSent: 10 / 1_048_576,
+  /** A byte that is parsed, or written by all nodes. */
+  byteTaken: 40 / 1_048_576,
+} as const;
+
+/** The default of the variable `TENANT_SHARE`. */
+export const TENANT_SHARE = "0.25";
+
+/** The share that the variable `TENANT_SHARE` names. Throws if it is invalid. */
+export function tenantShareOf({
+  TENANT_SHARE: text = TENANT_SHARE,
+}: {
+  readonly TENANT_SHARE?: string;
+}): number {
+  const share = Number(text);
+  if (share > 0 && share <= 1) return share;
+  throw new RangeError(`TENANT_SHARE must be above 0 and at most 1, but is ${JSON.stringify(text)}`);
+}
+
+/** How far a tenant may work ahead of its share, ms. So a short burst does not wait. */
+const burstMs = 500;
+
+/** How long a tenant counts as present after its last work, ms. */
+const presentMs = 10_000;
+
+/** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
+const accountsMax = 10_000;
+
+interface Account {
+  /** When the tenant's share has paid for all its work so far, ms. */
+  paidAt: number;
+  workMs: number;
+  /** Work that waits, oldest first. A timer runs while there is any. */
+  readonly turns: Set<() => void>;
+  stopTimer: () => void;
+}
+
+/** What a `Pace` needs from its object. */
+export interface PaceParts {
+  /** The part of the object's time that one tenant gets while others use the object too: above 0, at most 1. */
+  readonly share: number;
+  /** Ms since the epoch. */
+  now(): number;
+  readonly after: After;
+  /** Whether the object sees the work of all tenants. Only then can it know that a tenant is alone. */
+  seesAll(): boolean;
+}
+
+/**
+ * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm, ITU-T I.371). Work
+ * beyond a tenant's share waits. A refusal would not help: the next attempt would come at once, and cost as much.
+ *
+ * The tenant `""` owns the whole cluster, and never waits.
+ */
+export class Pace {
+  readonly #parts: PaceParts;
+  readonly #clock: Clock;
+  readonly #accounts = new Map<string, Account>();
+  #lastTenant = "";
+  #lastAt = Number.NEGATIVE_INFINITY;
+  /** Until this time, more than one tenant is present. */
+  #sharedUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: PaceParts) {
+    this.#parts = parts;
+    this.#clock = new Clock(() => parts.now());
+  }
+
+  /** The tenants that caused most work, the busiest first. */
+  busiest(count: number): readonly { tenant: string; workMs: number; waiting: number }[] {
+    return Array.from(this.#accounts, ([tenant, { workMs, turns }]) => ({
+      tenant,
+      workMs,
+      waiting: turns.size,
+    }))
+      .sort((a, b) => b.workMs - a.workMs)
+      .slice(0, count);
+  }
+
+  /** Notes work that was done for a tenant: see `costMs`. */
+  charge(tenant: string, ms: number): void {
+    const now = this.#clock.now();
+    if (tenant !== this.#lastTenant) this.#sharedUntil = this.#lastAt + presentMs;
+    this.#lastTenant = tenant;
+    this.#lastAt = now;
+    const account = this.#accounts.get(tenant) ?? this.#open(tenant, now);
+    const isAlone = now >= this.#sharedUntil && this.#parts.seesAll();
+    account.workMs += ms;
+    if (tenant !== "")
+      account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.share);
+  }
+
+  /** How long until a tenant is within its share again, ms; 0 if it is now. */
+  waitMs(tenant: string): number {
+    const account = this.#accounts.get(tenant);
+    return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - burstMs - this.#clock.now()));
+  }
+
+  /** How much work a tenant has had beyond its share, ms. */
+  debtMs(tenant: string): number {
+    return this.waitMs(tenant) * this.#parts.share;
+  }
+
+  /** Whether new work of a tenant must `wait`. */
+  mustWait(tenant: string): boolean {
+    return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(tenant) > 0);
+  }
+
+  /** Runs `work` later, after the tenant's earlier work and within its share. Returns a function that cancels it. */
+  wait(tenant: string, work: () => void): () => void {
+    const account = this.#accounts.get(tenant) ?? this.#open(tenant, this.#clock.now());
+    const { turns } = account;
+    const turn = (): void => work();
+    if (turns.add(turn).size === 1) this.#arm(tenant, account);
+    return () => {
+      if (turns.delete(turn) && turns.size === 0) account.stopTimer();
+    };
+  }
+
+  #arm(tenant: string, account: Account): void {
+    account.stopTimer();
+    account.stopTimer = this.#parts.after(Math.max(1, this.waitMs(tenant)), () => {
+      // Work that asks for another turn gets it from the next timer, so other events come in between.
+      let left = account.turns.size;
+      for (const turn of account.turns) {
+        if (left-- === 0 || this.waitMs(tenant) > 0) break;
+        account.turns.delete(turn);
+        turn();
+      }
+      if (account.turns.size > 0) this.#arm(tenant, account);
+    });
+  }
+
+  #open(tenant: string, now: number): Account {
+    if (this.#accounts.size >= accountsMax)
+      for (const [other, { paidAt, turns }] of this.#accounts)
+        if (paidAt <= now && turns.size === 0) this.#accounts.delete(other);
+    const account = { paidAt: now, workMs: 0, turns: new Set<() => void>(), stopTimer: () => {} };
+    this.#accounts.set(tenant, account);
+    return account;
+  }
+}
+
+/** What it costs to read and send a result, ms. */
+export function resultCostMs(result: QueryResult): number {
+  switch (result.kind) {
+    case "page":
+    case "exported":
+      return (
+        rowsCostMs(result.batches.map(({ records }) => records)) +
+        Math.max(0, result.next - result.from) * costMs.value +
+        ("snapshot" in result && result.snapshot ? rowsCostMs([result.snapshot.value]) : 0)
+      );
+    case "rows":
+    case "pulled":
+    case "archived":
+      return rowsCostMs(result.entries.map(({ data }) => data));
+    case "documents":
+      // A removed document may take a statement of its own.
+      return rowsCostMs(result.documents.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
+    case "logs":
+      // A search looks through many names, even if it finds none.
+      return Math.max(result.logs.length, 50) * 2 * costMs.row;
+    case "names":
+      return result.names.length * costMs.row;
+    case "ends":
+      return result.ends.length * costMs.row;
+    case "usage":
+      return result.rows * costMs.row;
+    case "quotas":
+    case "description":
+    case "moved":
+    case "log-not-found":
+      return costMs.row;
+    case "log-gone":
+      // To find the fork that still reads the log, the node may walk the longest possible chain of forks.
+      return 200 * costMs.row;
+  }
+}
+
+const rowsCostMs = (rows: readonly Uint8Array[]): number =>
+  rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
+
+/**
+ * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
+ * gets half. However much the others hold, the next tenant can take half of the rest.
+ */
+export class Shares {
+  readonly #size: number;
+  readonly #held = new Map<string, number>();
+  #total = 0;
+
+  /** `alone`: the most that a tenant can hold while the others hold nothing. */
+  constructor(alone: number) {
+    this.#size = 2 * alone;
+  }
+
+  /** What all tenants hold. */
+  get total(): number {
+    return this.#total;
+  }
+
+  heldBy(tenant: string): number {
+    return this.#held.get(tenant) ?? 0;
+  }
+
+  /** Whether a tenant may take this much more. */
+  hasRoom(tenant: string, amount: number): boolean {
+    return this.heldBy(tenant) + amount <= this.#size - this.#total - amount;
+  }
+
+  take(tenant: string, amount: number): void {
+    this.#total += amount;
+    this.#held.set(tenant, this.heldBy(tenant) + amount);
+  }
+
+  giveBack(tenant: string, amount: number): void {
+    this.#total -= amount;
+    const left = lowered(this.heldBy(tenant), amount, "what a tenant holds");
+    if (left > 0) this.#held.set(tenant, left);
+    else this.#held.delete(tenant);
+  }
+}

@@ -1,0 +1,97 @@
+import { CodecError, pack, toNatural, unpack } from "../../core/log/packed.ts";
+import { sliceBatch } from "../../core/log/records.ts";
+import { type StoredBatch, toSeq } from "../../core/log/types.ts";
+import type { Members } from "../../core/raft/configuration.ts";
+import type { Index } from "../../core/raft/types.ts";
+import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
+import {
+  type Answer,
+  type Failure,
+  failureReasons,
+  type Page,
+  type Reply,
+  type Request,
+} from "./requests.ts";
+
+/** A request, and what the node needs to know about its caller. */
+export interface NodeCall {
+  readonly request: Request;
+  /** The answer must come within this time, ms. */
+  readonly timeoutMs: number;
+  /** The request comes from a peer, and must not be forwarded again. */
+  readonly forwarded: boolean;
+  /** The caller routes by the members of this configuration. Null if it does not need to know of newer ones. */
+  readonly knownIndex: Index | null;
+}
+
+/** Requests and answers travel as maps, so that a later version can add a field, which this version ignores. */
+export const encodeCall = (call: NodeCall): Uint8Array => pack([call]);
+
+/** Decodes what `encodeCall` gave. Throws `CodecError`. */
+export function decodeCall(body: Uint8Array): NodeCall {
+  const call = withField<NodeCall>(unpack(body)[0], "request");
+  // A node must not accept a request that it can't serve.
+  if (!isKnown(call.request)) throw new CodecError("a request is of no known kind");
+  return call;
+}
+
+/** A reply, and when its request arrived at the node, ms on the node's clock. */
+export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
+  readonly arrivedAt: number;
+}
+
+/** A reply as the body of an answer. */
+export function encodeReply({ answer, members, arrivedAt, groups }: DatedReply): Uint8Array {
+  const fields = [narrowed(answer), members, arrivedAt];
+  return pack(groups === undefined ? fields : [...fields, groups]);
+}
+
+/**
+ * The answer without most records that lie outside its page: one record of a large batch should not travel with all the others.
+ * This happens last, so that the tenant has paid for all that the node read.
+ */
+function narrowed(answer: Answer): Answer {
+  if (answer.kind !== "result" || answer.result.kind !== "page") return answer;
+  const page = answer.result;
+  return { ...answer, result: { ...page, batches: page.batches.map((batch) => within(page, batch)) } };
+}
+
+/** A batch stays whole if the page needs more than half of it. Then a copy would save too little. */
+function within({ from, next }: Page, batch: StoredBatch): StoredBatch {
+  const first = Math.max(0, from - batch.start);
+  const until = Math.min(batch.count, next - batch.start);
+  if (until <= first || 2 * (until - first) > batch.count) return batch;
+  return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, until) };
+}
+
+/** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
+export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
+  const [answer, members, arrivedAt, groups] = unpack(body);
+  return {
+    answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
+    members: members === null ? null : withField<Members>(members, "configurationIndex"),
+    arrivedAt: toNatural(arrivedAt),
+    ...(groups !== undefined && { groups: toNatural(groups) }),
+  };
+}
+
+/** The same answer, with each unknown reason of a failure replaced: see `toFailure`. */
+function toAnswer(answer: Answer): Answer {
+  if (answer.kind === "failure") return toFailure(answer);
+  if (answer.kind !== "outcomes") return answer;
+  return { ...answer, answers: answer.answers.map((one) => (one.kind === "failure" ? toFailure(one) : one)) };
+}
+
+/** A newer node may have reasons that this version does not know. They mean that nothing happened. */
+function toFailure(failure: Failure): Failure {
+  const isKnownReason = failureReasons.includes(failure.reason);
+  return isKnownReason ? failure : { ...failure, reason: "upgrade-under-way" };
+}
+
+/** Both ends are this program, at most one version apart, so only one field is checked. */
+function withField<T>(value: unknown, field: keyof T): T {
+  if (typeof value !== "object" || value === null || !(field in value)) {
+    throw new CodecError(`a message without ${String(field)}`);
+  }
+  return value as T;
+}

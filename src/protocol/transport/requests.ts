@@ -1,0 +1,573 @@
+import type { Limits, Quota, StoredAppSnapshot, Usage } from "../../core/log/documents.ts";
+import type { Outcome } from "../../core/log/outcome.ts";
+import type { Slots } from "../../core/log/slot.ts";
+import type { Cut } from "../../core/log/splits.ts";
+import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
+import type { Document } from "../../core/log/view.ts";
+import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
+import type { ChangeRefusal, MembersChange } from "../../core/raft/membership.ts";
+import type { LeaderDurable } from "../../core/raft/messages.ts";
+import type { Asker } from "../../core/raft/state.ts";
+import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
+import type { AccountLimit } from "./account-limit.ts";
+import type { Salvaged, SalvagedPart, SalvagePartRequest, SalvageRequest } from "./salvage.ts";
+
+/**
+ * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
+ * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
+ */
+export interface NodeAddress {
+  readonly cluster: string;
+  readonly id: NodeId;
+  readonly region: string;
+}
+
+/** A request to a node, from the Worker or from a follower on the Worker's behalf. */
+export type Request = Carried &
+  (
+    | CommandRequest
+    | CommandsRequest
+    /**
+     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). It has no `asker` if it
+     * only wakes the leader. `mayWrite`: see `Raft.writeForReads`.
+     */
+    | { readonly kind: "read-index"; readonly mayWrite?: true }
+    /**
+     * Asks a node who leads. If that leader is among the `suspects`, a follower pings it first. The ping is such a request too, and
+     * makes the leader send heartbeats. Otherwise the request wakes nobody.
+     */
+    | { readonly kind: "leader" }
+    | TransferRequest
+    | MembersRequest
+    | SplitRequest
+    | FoundRequest
+    | SalvageRequest
+    | SalvagePartRequest
+    | JoinRequest
+    | QueryRequest
+  );
+
+/** The fields that a request of any kind can carry. They stay with it when it is forwarded. */
+export interface Carried {
+  /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
+  readonly traceparent?: string;
+  /** The tenant whose share the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
+  readonly tenant?: string;
+  /** The limits in the request's token. */
+  readonly limits?: Limits;
+  /**
+   * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A request that can't
+   * create a log may name any slot of a group, to look for its log there.
+   */
+  readonly slot?: number;
+  /** The members that have left the sender without an answer. */
+  readonly suspects?: readonly NodeId[];
+  /** The follower that has forwarded the request, with its term. It can take a `ProvisionalAnswer`. */
+  readonly asker?: Asker;
+}
+
+/** A request that the leader refuses if something newer has happened since it began. */
+interface Dated {
+  /** When the client's request began, ms on the receiver's clock. Null: the caller does not know that clock. Absent: now. */
+  readonly beganAt?: number | null;
+}
+
+/** A command for the leader to decide. A follower forwards it once. */
+export interface CommandRequest<C extends Command = Command> extends Dated {
+  readonly kind: "command";
+  readonly command: C;
+  /** Set if the caller may send this append twice. The copies have the same id, and get the same answer: see `RecentRequests`. */
+  readonly id?: string;
+  /** Only the instance of the leader that has this window may carry the command out. */
+  readonly window?: string;
+  /** The member nearest to the client; absent if that is not known. */
+  readonly near?: NodeId;
+}
+
+/**
+ * Commands that the leader decides one after the other, with no other command in between. Each command sees the writes of the
+ * earlier ones.
+ */
+export interface CommandsRequest<C extends Command = Command> extends Dated {
+  readonly kind: "commands";
+  /** At least one. */
+  readonly commands: readonly C[];
+  /** Set by a session, so that its next call can name this one. */
+  readonly id?: string;
+  /** The call whose appends must be in the leader's log already. Otherwise this one fails as `out-of-order`. */
+  readonly after?: string;
+  readonly near?: NodeId;
+}
+
+/** Asks the leader to hand over to a peer. Asking twice has the same effect as asking once. */
+export interface TransferRequest {
+  readonly kind: "transfer";
+  readonly to: NodeId;
+}
+
+/** Asks the leader to change the members. */
+export interface MembersRequest {
+  readonly kind: "members";
+  readonly change: MembersChange;
+}
+
+/** Asks the leader to plan a split of its group, or to cancel the split at a slot. */
+export interface SplitRequest {
+  readonly kind: "split";
+  /** The first slot of the new group, to cancel its split. Absent: plan a split. */
+  readonly cancel?: number;
+}
+
+/** The leader of a group that splits calls a node of the new group. The node answers once it has the rows up to `index`. */
+export interface FoundRequest {
+  readonly kind: "found";
+  /** A node without an identity takes this one, but only before the step `split`. */
+  readonly identity: Identity;
+  readonly isSplit: boolean;
+  /** The old group's present members, and one of its committed entries. */
+  readonly members: Origin["members"];
+  readonly index: Index;
+}
+
+/**
+ * A leader prepares and starts a node, before it adds that node to its group. An empty node first answers with a `nonce` of its
+ * instance, and the leader asks again with it. So a late call can't set up a member again that has voted and lost its storage.
+ */
+export interface JoinRequest {
+  readonly kind: "join";
+  readonly identity: Identity;
+  readonly nonce?: string;
+}
+
+/** `isJoined` is false if the node wants to see its `nonce` first, has another identity, or is damaged. */
+export interface JoinAnswer {
+  readonly kind: "joined";
+  readonly isJoined: boolean;
+  readonly nonce?: string;
+}
+
+/** A query, which any node answers from its own rows. */
+export interface QueryRequest<Q extends Query = Query> {
+  readonly kind: "query";
+  readonly query: Q;
+  /** `linearizable` sees everything that was acknowledged before the request. `local` sees what this node has committed. */
+  readonly consistency: "linearizable" | "local";
+  /** If the node has not committed this index, the read is `linearizable`. 0: none. */
+  readonly minIndex: Index;
+}
+
+export type Query =
+  | PageQuery
+  | { readonly kind: "describe"; readonly name: string }
+  /** Where many logs begin and end. */
+  | { readonly kind: "ends"; readonly names: readonly string[] }
+  | ({ readonly kind: "names" } & Listing)
+  | LogsQuery
+  | DocumentsQuery
+  | RowsQuery
+  | PullQuery
+  | ArchivedQuery
+  | ExportQuery
+  | UsageQuery
+  /** The stored limits that apply to a tenant. */
+  | { readonly kind: "quotas"; readonly tenant: string };
+
+export interface PageQuery {
+  readonly kind: "page";
+  readonly name: string;
+  readonly from: PageStart;
+  /** No records at or after this one; null: up to the tail. */
+  readonly until: number | null;
+  readonly recordsMax: number;
+  /** Encoded bytes. A page always holds at least one batch, if there is one. */
+  readonly bytesMax: number;
+  /** If there is nothing yet, wait this long, ms; 0 answers at once. */
+  readonly waitMs: number;
+  /** A log that is not public counts as not found, and takes no more work than that. */
+  readonly onlyPublic?: true;
+}
+
+/**
+ * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the last `count` records;
+ * or at the first record that was appended at this time or later, ms since the epoch.
+ */
+export type PageStart =
+  | { readonly at: "seq"; readonly seq: number }
+  | { readonly at: "earliest" | "tail" | "snapshot" }
+  | { readonly at: "last"; readonly count: number }
+  | { readonly at: "time"; readonly timestamp: number };
+
+/** Which names or keys a query lists. */
+interface Listing {
+  readonly prefix: string;
+  readonly after: string | null;
+  readonly limit: number;
+}
+
+/** Logs with their descriptions, in the order of their names. */
+export interface LogsQuery extends Listing {
+  readonly kind: "logs";
+  /** Only names that contain this text, in upper or lower case. */
+  readonly contains: string;
+  /** Only the newest forks of the log with this name; null: all logs. */
+  readonly forksOf: string | null;
+}
+
+/** The documents of a log, in the order of their keys. */
+export interface DocumentsQuery extends Listing {
+  readonly kind: "documents";
+  readonly name: string;
+}
+
+/** The rows of all logs after an index, for a backup. */
+export interface RowsQuery {
+  readonly kind: "rows";
+  readonly after: Index;
+  /** Stop before the row that exceeds this many bytes of data. Returns at least one row, if there is one. */
+  readonly bytesMax: number;
+  readonly countMax: number;
+}
+
+/** The rows after an index that the new group of the split at a slot needs. */
+export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
+  readonly kind: "pull";
+  readonly at: number;
+  /** The new node copies another member. So a follower gives it rows only after the step `split`, when the moved logs wait. */
+  readonly isSpare?: boolean;
+}
+
+/** Batches of one life of a log that are in volumes, for a backup. */
+export interface ArchivedQuery {
+  readonly kind: "archived";
+  readonly log: LogId;
+  readonly from: Seq;
+  readonly until: Seq;
+  /** As in `PageQuery`. */
+  readonly bytesMax: number;
+}
+
+/** Batches of one log with their producers, from a record on. */
+export interface ExportQuery {
+  readonly kind: "export";
+  readonly name: string;
+  readonly from: number;
+  /** As in `PageQuery`. */
+  readonly bytesMax: number;
+}
+
+/** What the logs with a prefix hold. One answer covers some of these logs, in the order of their names. */
+export interface UsageQuery {
+  readonly kind: "usage";
+  readonly prefix: string;
+  readonly after: string | null;
+}
+
+/** What any answer can carry. It stays with the answer when a follower passes that on. */
+interface Mapped {
+  /** The committed splits that the node knew when it answered. Absent: none. */
+  readonly cuts?: readonly Cut[];
+  /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
+  readonly voters?: Origin["members"];
+  /** Only for a command with an `id`: the leader, and the window that the caller's next commands can name. */
+  readonly window?: { readonly leader: NodeId; readonly id: string };
+}
+
+/** The leader's answer to a follower, before the commit. `answer` holds once the entry at `index` is committed with the leader's term. */
+export interface ProvisionalAnswer {
+  readonly kind: "provisional";
+  readonly index: Index;
+  readonly answer: Answer;
+  readonly durable: LeaderDurable;
+}
+
+export type Answer = Mapped &
+  (
+    | OutcomeAnswer
+    | OutcomesAnswer
+    | { readonly kind: "read-index"; readonly index: Index }
+    | { readonly kind: "leader"; readonly leader: NodeId }
+    | ProvisionalAnswer
+    /** The leader has begun to hand over, or is the target itself. The status shows the result. */
+    | { readonly kind: "transferring" }
+    | MembersAnswer
+    | MembersRefused
+    | SplitAnswer
+    | FoundAnswer
+    | Salvaged
+    | SalvagedPart
+    | JoinAnswer
+    | QueryAnswer
+    | Failure
+  );
+
+/** The plan or its cancellation is committed. Or it was refused, and nothing was written. */
+export type SplitAnswer =
+  | { readonly kind: "split"; readonly at: number }
+  | { readonly kind: "split-refused"; readonly reason: SplitRefusal };
+
+export type SplitRefusal =
+  | "split-under-way"
+  /** The group has so few slots that the cluster could get more than 16 groups. */
+  | "too-many-groups"
+  /** The members are changing. */
+  | "change-under-way"
+  /** A member has been silent for long. A split needs all members. */
+  | "members-silent"
+  /** There is no split at that slot that can still be cancelled. */
+  | "no-such-split";
+
+/** How far a node of a new group is. */
+export interface FoundAnswer {
+  readonly kind: "found";
+  /** `given-up`: it will never be born, because its split is over. `absent`: it has lost its storage. */
+  readonly state: "pulling" | "born" | "given-up" | "absent";
+  /** While it pulls: it has the rows up to this index. */
+  readonly upTo: number;
+  /** Once it is born: the members of its committed configuration. */
+  readonly members?: readonly NodeId[];
+}
+
+export interface OutcomeAnswer<O extends Outcome = Outcome> {
+  readonly kind: "outcome";
+  readonly outcome: O;
+}
+
+/** The answers to the commands, in their order. */
+export interface OutcomesAnswer<O extends Outcome = Outcome> {
+  readonly kind: "outcomes";
+  readonly answers: readonly (OutcomeAnswer<O> | Failure)[];
+}
+
+/** The configuration in force at the node that answers. */
+interface InForce {
+  readonly configuration: Configuration;
+  /** The index to expect in the next change. */
+  readonly configurationIndex: Index;
+}
+
+/** The first step of a change is committed, and the others follow by themselves. */
+export type MembersAnswer = InForce & { readonly kind: "members" };
+
+/** The change is refused. Nothing was written, and the configuration is committed. */
+export type MembersRefused = InForce & { readonly kind: "members-refused"; readonly reason: ChangeRefusal };
+
+/** A query's result, and the committed index at which it was read. */
+export interface QueryAnswer<R extends QueryResult = QueryResult> {
+  readonly kind: "result";
+  readonly result: R;
+  readonly index: Index;
+}
+
+export type QueryResult =
+  | Page
+  | Description
+  /** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
+  | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
+  | Names
+  | Logs
+  | Documents
+  | Rows
+  | Pulled
+  | Archived
+  | Exported
+  | UsagePart
+  | { readonly kind: "quotas"; readonly quotas: readonly Quota[] }
+  | NoLog
+  | Moved;
+
+export interface UsagePart extends Usage {
+  readonly kind: "usage";
+  /** How many logs and documents were looked at. */
+  readonly rows: number;
+  /** There may be more after this name; null: there are none. */
+  readonly next: string | null;
+}
+
+/** `log-gone`: deleted, but forks still need it. */
+export interface NoLog {
+  readonly kind: "log-not-found" | "log-gone";
+}
+
+/** The name has an alias, or a log that a split has moved: the group that has `slot` knows more. */
+export interface Moved {
+  readonly kind: "moved";
+  readonly slot: number;
+}
+
+export interface Page {
+  readonly kind: "page";
+  readonly log: LogId;
+  /** The first record of the page. The first batch may begin before it. */
+  readonly from: Seq;
+  /** Where the next page begins. The last batch may have records from here on, but they are not part of this page. */
+  readonly next: Seq;
+  readonly tail: Seq;
+  readonly earliest: Seq;
+  /** True when the page reaches the tail, or `until`; false when a limit cut it. */
+  readonly complete: boolean;
+  readonly batches: readonly StoredBatch[];
+  /**
+   * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the first record that it ever
+   * had. If that place is trimmed, `from` is less than `earliest`, and the page has no records.
+   */
+  readonly snapshot?: StoredAppSnapshot | null;
+  readonly state: LogState;
+  /** Timestamp of the log's last entry, ms since the epoch. */
+  readonly timestamp: number;
+  /** The node has so many followers of this log that new ones should use the cache. */
+  readonly isCrowded?: true;
+}
+
+export interface Description {
+  readonly kind: "description";
+  readonly name: string;
+  readonly log: LogId;
+  readonly tail: Seq;
+  /** Bytes of the batches that are not trimmed. For a fork, the batches of its source don't count. */
+  readonly bytes: number;
+  readonly state: LogState;
+  /** Timestamp of the log's last entry, ms since the epoch. */
+  readonly timestamp: number;
+}
+
+export interface LogEnds {
+  readonly name: string;
+  /** The life of the log. */
+  readonly log: LogId;
+  /** Where this life began. */
+  readonly start: Seq;
+  /** Records before this position are not new, because they were restored. */
+  readonly fresh: Seq;
+  readonly earliest: Seq;
+  readonly tail: Seq;
+}
+
+export interface Documents {
+  readonly kind: "documents";
+  readonly log: LogId;
+  readonly documents: readonly Document[];
+  /** How many removed documents the node stepped over, if any. */
+  readonly removed?: number;
+}
+
+export interface Names {
+  readonly kind: "names";
+  readonly names: readonly string[];
+}
+
+export interface Logs {
+  readonly kind: "logs";
+  readonly logs: readonly Description[];
+  /** There may be more after this name; null: there are none. */
+  readonly next: string | null;
+}
+
+/** The rows that are not dead, and maybe some rows that later rows replace. */
+export interface Rows {
+  readonly kind: "rows";
+  readonly entries: readonly Entry[];
+  /** `entries` has all rows from the query's `after` up to this index. */
+  readonly upTo: Index;
+  /** Some records are in the archive, and so in no row. */
+  readonly isArchived: boolean;
+  /** The slots of the group as of the answer's index. Rows of logs with other slots are left over from a split. */
+  readonly slots: Slots;
+}
+
+/** The next rows for a node of a new group. */
+export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
+  readonly kind: "pulled";
+  /** The first leader of the new group, if the last row is the step `split`; else null. */
+  readonly leader: NodeId | null;
+  /** The split is cancelled or released. Or the node begins too late to be born. */
+  readonly isOver: boolean;
+}
+
+/** Archived batches, except those that no reader can ask for any more. */
+export interface Archived {
+  readonly kind: "archived";
+  readonly entries: readonly Entry[];
+  /** Where the next batches begin. */
+  readonly next: Seq;
+}
+
+export interface Exported {
+  readonly kind: "exported";
+  readonly log: LogId;
+  /** The first record: the requested one, or the earliest. */
+  readonly from: Seq;
+  readonly next: Seq;
+  readonly tail: Seq;
+  readonly batches: readonly ExportedBatch[];
+}
+
+/** The first batch of an answer may begin before `from`, and the last may end after `next`. */
+export interface ExportedBatch extends StoredBatch {
+  /** Null also for a record of a fork's source. */
+  readonly producer: ProducerTuple | null;
+}
+
+/** The request failed. Every reason but `outcome-unknown` means that nothing happened. A new reason must mean that too. */
+export interface Failure {
+  readonly kind: "failure";
+  readonly reason: FailureReason;
+  /** The cause of `account-limit`, and of some `outcome-unknown`. */
+  readonly limit?: AccountLimit;
+  /** The leader, as far as this node knows. */
+  readonly leader: NodeId | null;
+}
+
+export const isFailure = (answer: Answer): answer is Failure => answer.kind === "failure";
+
+export const failureReasons = [
+  /** This node does not lead, and knows no leader or could not reach it. */
+  "not-leader",
+  /** An entry of another leader has replaced the proposal. */
+  "superseded",
+  /** Too many bytes are under way, from this tenant or from all tenants together. */
+  "busy",
+  /** The storage of a member has no room for more records or logs. */
+  "storage-full",
+  /** The tenant has reached one of its `Limits`. */
+  "appends-limit",
+  "bytes-limit",
+  "logs-limit",
+  /** The platform refuses, because the account has reached a limit. */
+  "account-limit",
+  /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
+  "upgrade-under-way",
+  /** The tenant has used its share of this node's places for requests (see `Shares`), or its share of the node's time. */
+  "too-many-requests",
+  /** Too many reads wait (see `Shares`), at this node or at the leader that this node asked. */
+  "too-many-readers",
+  /** A read was not confirmed in time. */
+  "timeout",
+  /** This node can't find the records in its rows. Another node may. */
+  "unreadable",
+  /** The records are in the archive, which can't be read now. */
+  "archive-unavailable",
+  /** The caller must say when the request began, on this node's clock: the log has changed within the last minute. */
+  "undated",
+  /** The command names a window that this leader does not have. */
+  "unknown-window",
+  /** The call of a session that should precede this one is not in the leader's log. */
+  "out-of-order",
+  /** The proposal may be committed, now or later. */
+  "outcome-unknown",
+  /** The node is not a member, so it can't become the leader. */
+  "no-such-peer",
+  /** The log has a slot of another group. */
+  "moved",
+  /** This node belongs to no cluster. */
+  "no-such-cluster",
+] as const;
+
+export type FailureReason = (typeof failureReasons)[number];
+
+/** An answer, and the members if the caller knows only an older configuration. */
+export interface Reply<A extends Answer = Answer> {
+  readonly answer: A;
+  readonly members: Members | null;
+  /** How many groups the node's cluster had at its bootstrap. Absent: one, or the node belongs to no cluster. */
+  readonly groups?: number | undefined;
+}

@@ -1,0 +1,198 @@
+import type { Cut } from "../../core/log/splits.ts";
+import type { Configuration, Identity, Part, Phase } from "../../core/raft/configuration.ts";
+import type { Index, NodeId, Term } from "../../core/raft/types.ts";
+
+/**
+ * What a node tells about itself. The fields that users see are explained once, where they get their public names: in
+ * `memberFacts` (worker/api/cluster/status.ts) and `nodeMetrics` (worker/api/service/member-metrics.ts). Comments here say the rest.
+ */
+export interface Status {
+  readonly identity: Identity;
+  readonly phase: Phase;
+  readonly role: "follower" | "pre-candidate" | "candidate" | "leader";
+  readonly currentTerm: Term;
+  readonly leader: NodeId | null;
+  readonly commitIndex: number;
+  readonly lastIndex: number;
+  readonly lastTerm: Term;
+  readonly snapshotIndex: number;
+  /** The configuration in force at this node, committed or not. */
+  readonly configuration: Configuration;
+  readonly configurationIndex: Index;
+  /** Only a leader has peers to report. */
+  readonly peers: readonly PeerStatus[];
+  /** Damaged segments of snapshots count too. */
+  readonly corruptEntries: number;
+  readonly load: LoadStatus;
+  /** Whether this node, while it leads, hands over to the member where most appends enter. */
+  readonly followsWriters: boolean;
+  /** The last hand-over that this node began since its object started. */
+  readonly handedOver: HandOver | null;
+  readonly format: number;
+  readonly clock: number;
+  readonly asleep: boolean;
+  readonly counters: Counters;
+  /** The committed splits that the node knows. Absent: none. */
+  readonly cuts?: readonly Cut[];
+  /** The first slots of all groups that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
+  readonly plannedSlots?: readonly number[];
+  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new group's node will never be born. */
+  readonly isRemoved?: true;
+  /** What the node has found wrong with its storage. It takes no part any more. */
+  readonly damage?: string;
+  /** Absent: no split is under way. */
+  readonly split?: SplitStatus;
+  /** Only a leader reports it. Absent: the group is over no mark, or will split. */
+  readonly overload?: Overload;
+  /** Only a node that runs in a Durable Object has measures. */
+  readonly measures?: Measures;
+}
+
+/** A split that is under way. */
+export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
+  /**
+   * `copying`: the new group's nodes copy rows, and the old group serves all logs. `founding`: the logs have moved, and not all new
+   * nodes have started. `clearing`: the group deletes its copies of the other group's logs.
+   */
+  readonly step: "copying" | "founding" | "clearing";
+  /** When the last step was written, ms since the epoch. */
+  readonly since: number;
+  /** The nodes of the new group that the leader waits for. */
+  readonly waitsFor: readonly NodeId[];
+}
+
+/** Why a group does not split by itself, although its load or its storage is over the mark. */
+export interface Overload {
+  readonly mark: "load" | "storage";
+  /** `uneven`: one half of the slots has most of it, as with one busy log. `groups-max`: the group is as small as it may get. */
+  readonly reason: "uneven" | "groups-max";
+}
+
+/** A member as its leader sees it. A node that is just leaving is also reported. */
+export interface PeerStatus {
+  readonly id: NodeId;
+  readonly region: string;
+  readonly matchIndex: Index;
+  readonly part: Part;
+  /** Always true for a member that is not a learner. */
+  readonly caughtUp: boolean;
+  readonly lag: number;
+  readonly silentMs: number | null;
+  readonly mode: "probe" | "replicate" | "snapshot" | null;
+  readonly appendShare: number;
+}
+
+/** A transfer of leadership that has begun. It may have failed. */
+export interface HandOver {
+  readonly to: NodeId;
+  readonly cause: "writers" | "request";
+  /** Ms since the epoch, on the old leader's clock. */
+  readonly at: number;
+}
+
+/** The work under way in a node. */
+export interface LoadStatus {
+  readonly requests: number;
+  /** Waiting reads. They may belong to `requests`, or to earlier requests. */
+  readonly readers: number;
+  readonly queuedBytes: number;
+  readonly uncommittedBytes: number;
+}
+
+/** The work of a node since its object started. None of these numbers grows while the cluster sleeps. */
+export interface Counters {
+  readonly alarms: number;
+  /** Calls to peers: messages, and requests that were handed on. */
+  readonly calls: number;
+  /** Written rows. Removed rows and alarms are not counted. */
+  readonly rows: number;
+}
+
+/** The numbers for `GET /metrics`. A prepared node has no work, so it lacks the `MemberMeasures`. */
+export type Measures = Partial<MemberMeasures & ObjectMeasures>;
+
+/** What a member has counted since its object started. */
+export interface MemberMeasures {
+  /** The tenants that caused most work. */
+  readonly tenants: readonly TenantMeasures[];
+  /** Refused and failed appends are not counted. */
+  readonly appends: Durations;
+  readonly reads: Durations;
+  /** Records that it has acknowledged as the leader, without retries. */
+  readonly records: number;
+  /** The encoded bytes of these records. */
+  readonly recordBytes: number;
+  readonly refusals: Counts;
+  /** If a failed request was handed on, both nodes may count it. */
+  readonly failures: Counts;
+  readonly elections: number;
+  /** The number of terms whose leader it has heard of, not counting the first. */
+  readonly leaderChanges: number;
+  readonly leaderlessMs: number;
+  readonly lostCalls: Counts;
+  readonly snapshotSegments: number;
+  readonly brokenInvariants: number;
+  readonly storageDeadBytes: number;
+  readonly storageLimitBytes: number;
+  /** As the leader, it refuses records and logs, because a member has no room for them. */
+  readonly storageIsFull: boolean;
+  readonly storageIsExhausted: boolean;
+}
+
+/** What only the object around a node can tell. The counts begin when the object starts. */
+export interface ObjectMeasures {
+  /** Ms since the epoch. */
+  readonly startedAt: number;
+  readonly storageBytes: number;
+  /** The shortest of the last calls, by peer. It includes the time of a disk write only if all of these calls carried entries. */
+  readonly roundTripsMs: Counts;
+  /** HTTP requests from the Worker and from peers, also for status and metrics. */
+  readonly requests: number;
+  readonly socketMessages: number;
+  readonly rowsWritten: number;
+  /** Missing if the cluster has no archive. */
+  readonly archiveFailures?: number;
+  readonly archiveIsFailing?: boolean;
+  /** The time that is billed as duration, without the time of open timers. */
+  readonly activeMs: number;
+}
+
+/** What one tenant uses of a node. */
+export interface TenantMeasures {
+  /** The prefix of the tenant's tokens. */
+  readonly tenant: string;
+  readonly workMs: number;
+  readonly requests: number;
+  readonly waiting: number;
+  readonly queuedBytes: number;
+  /** Only the object around the node knows the sockets. */
+  readonly sockets?: number;
+}
+
+/** A histogram of durations. */
+export interface Durations {
+  /** The upper bounds of the buckets, rising. The last bucket has no bound. */
+  readonly boundsMs: readonly number[];
+  /** How many durations lie in each bucket. */
+  readonly counts: readonly number[];
+  readonly sumMs: number;
+}
+
+/** Numbers by a label, such as a reason or a peer. */
+export type Counts = Readonly<Record<string, number>>;
+
+/** The subscriptions of a cluster that are delayed or stuck. */
+export interface SubscriptionDelays {
+  /** No worker has claimed their wake. */
+  readonly waiting: Delayed;
+  /** Their last delivery failed, or their last wake ended without progress. */
+  readonly failing: Delayed;
+  /** They failed too often: only new records wake them. */
+  readonly stopped: Delayed;
+}
+
+interface Delayed {
+  readonly count: number;
+  /** When the ten longest delays began, ms since the epoch, by the subscription's id. */
+  readonly longest: Counts;
+}

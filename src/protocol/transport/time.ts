@@ -1,0 +1,191 @@
+/** Calls `run` after `ms`, unless the returned function is called before. */
+export type After = (ms: number, run: () => void) => () => void;
+
+/** An `After` that sets a timer for each call. */
+export const byTimer: After = (ms, run) => {
+  const timer = setTimeout(run, ms);
+  return () => clearTimeout(timer);
+};
+
+interface Deadline {
+  readonly at: number;
+  readonly run: () => void;
+}
+
+/**
+ * Many deadlines with one timer. Most deadlines are cancelled long before they are reached, and a timer would be the most
+ * expensive part of each. The timer may outlast the deadlines, but never by more than `lingerMs`, because a timer keeps the
+ * object in memory.
+ */
+export class Deadlines {
+  readonly #now: () => number;
+  readonly #lingerMs: number;
+  readonly #pending = new Set<Deadline>();
+  #stopTimer = (): void => {};
+  /** When the timer rings. */
+  #ringsAt = Number.POSITIVE_INFINITY;
+
+  /** `now` is in ms, and never goes back. */
+  constructor(now: () => number, lingerMs: number) {
+    this.#now = now;
+    this.#lingerMs = lingerMs;
+  }
+
+  readonly after: After = (ms, run) => {
+    const deadline = { at: this.#now() + ms, run };
+    this.#pending.add(deadline);
+    this.#arm(deadline.at);
+    return () => {
+      this.#pending.delete(deadline);
+    };
+  };
+
+  #arm(at: number): void {
+    if (at >= this.#ringsAt) return;
+    this.#stopTimer();
+    const now = this.#now();
+    this.#ringsAt = Math.min(at, now + this.#lingerMs);
+    this.#stopTimer = byTimer(this.#ringsAt - now, () => this.#ring());
+  }
+
+  #ring(): void {
+    this.#ringsAt = Number.POSITIVE_INFINITY;
+    const now = this.#now();
+    let next = Number.POSITIVE_INFINITY;
+    for (const deadline of this.#pending) {
+      if (deadline.at > now) {
+        next = Math.min(next, deadline.at);
+      } else {
+        this.#pending.delete(deadline);
+        deadline.run();
+      }
+    }
+    this.#arm(next);
+  }
+}
+
+/**
+ * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
+ * `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
+ */
+export async function inTime<T>(
+  timeoutMs: number,
+  use: (signal: AbortSignal) => Promise<T>,
+  after: After = byTimer,
+): Promise<T> {
+  const controller = new AbortController();
+  const giveUp = after(timeoutMs, () => controller.abort());
+  try {
+    return await use(controller.signal);
+  } finally {
+    giveUp();
+  }
+}
+
+/** Time for consensus and for shares. It follows the wall clock, but never goes back, even if the wall clock does. */
+export class Clock {
+  readonly #wallNow: () => number;
+  #lastWall: number;
+  #elapsed = 0;
+
+  constructor(wallNow: () => number) {
+    this.#wallNow = wallNow;
+    this.#lastWall = wallNow();
+  }
+
+  /** Milliseconds since this clock began. Never goes back. */
+  now(): number {
+    const wall = this.#wallNow();
+    this.#elapsed += Math.max(0, wall - this.#lastWall);
+    this.#lastWall = wall;
+    return this.#elapsed;
+  }
+
+  /** The wall clock's reading at `time` of this clock, ms since the epoch. */
+  toWall(time: number): number {
+    return this.#lastWall + (time - this.#elapsed);
+  }
+}
+
+/** The default of the variable `ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
+export const ELECTION_TIMEOUT_MS = "2000";
+
+/** Whether nodes are far from each other. On a local cluster they are not, unless it simulates regions. */
+export const isDistant = ({
+  LOCAL,
+  DISTANT,
+}: {
+  readonly LOCAL?: string;
+  readonly DISTANT?: string;
+}): boolean => LOCAL !== "on" || DISTANT === "on";
+
+/** Tells a caller that its call is slow. */
+export interface SlowCall {
+  readonly afterMs: number;
+  /** Called after `afterMs`. Returns when to call it again, ms from now. */
+  readonly notify: () => number;
+}
+
+/** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are dear. */
+export function noticing({ afterMs, notify }: SlowCall, after: After = byTimer): After {
+  return (ms, run) => {
+    const arm = (nextMs: number, leftMs: number): (() => void) =>
+      nextMs >= leftMs
+        ? after(leftMs, run)
+        : after(nextMs, () => {
+            cancel = arm(notify(), leftMs - nextMs);
+          });
+    let cancel = arm(afterMs, ms);
+    return () => cancel();
+  };
+}
+
+/** What one call shows of its node's clock, ms since the epoch. */
+interface Exchange {
+  /** On our clock. */
+  readonly sentAt: number;
+  readonly answeredAt: number;
+  /** When the call arrived, on the node's clock. */
+  readonly arrivedAt: number;
+}
+
+/** A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that time. */
+const quickMs = 1_000;
+
+/** The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump. */
+export class Clocks {
+  /** An upper bound on how far the clock of each node is ahead of ours, ms. */
+  readonly #aheadMs = new Map<string, number>();
+
+  /**
+   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the fastest call takes
+   * to reach the node. Null: not known.
+   */
+  there(node: string, at: number): number | null {
+    const aheadMs = this.#aheadMs.get(node);
+    return aheadMs === undefined ? null : at + aheadMs;
+  }
+
+  /** Learns from a call. False if the node's clock was not known before, or has jumped since. */
+  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): boolean {
+    const knownMs = this.#aheadMs.get(node);
+    // Clocks show whole milliseconds.
+    const aheadMs = arrivedAt - sentAt + 1;
+    const isRight = knownMs !== undefined && arrivedAt <= answeredAt + knownMs;
+    if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
+    else if (answeredAt - sentAt <= quickMs) this.#aheadMs.set(node, aheadMs);
+    else this.#aheadMs.delete(node);
+    return isRight;
+  }
+}
+
+/** The result of `promise`, or throws `late()` after `timeoutMs`. */
+export async function within<T>(timeoutMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+  const { promise: timeout, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => reject(late()), Math.max(0, timeoutMs));
+  try {
+    return await Promise.race([promise, timeout]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,94 @@
+import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
+import type { FailureReason } from "./requests.ts";
+import { type After, inTime } from "./time.ts";
+
+interface TransportErrorOptions extends ErrorOptions {
+  readonly refusal?: FailureReason | null;
+  readonly linkBroke?: boolean;
+}
+
+/** The node could not be reached, or its answer did not arrive. The request may have been carried out. */
+export class TransportError extends Error {
+  /** Why the node did not accept the request: then nothing has happened. */
+  readonly refusal: FailureReason | null;
+  /** The object was reset, or the connection was lost: maybe before the call. A new link may reach the object at once. */
+  readonly linkBroke: boolean;
+  /** The limit of the account that caused the error, if any. */
+  readonly limit: AccountLimit | undefined;
+
+  constructor(
+    message: string,
+    { refusal = null, linkBroke = false, ...options }: TransportErrorOptions = {},
+  ) {
+    super(message, options);
+    this.name = "TransportError";
+    this.refusal = refusal;
+    this.linkBroke = linkBroke;
+    this.limit = accountLimitIn(options.cause);
+  }
+}
+
+/** What the platform says about an error of a stub. */
+interface StubError {
+  /** The object has too much to do, or ran out of something. It must not be asked again at once. */
+  readonly overloaded?: boolean;
+  /** The connection was lost. */
+  readonly retryable?: boolean;
+  /** The object was aborted, or got new code. */
+  readonly durableObjectReset?: boolean;
+  /** The error comes from inside the object. */
+  readonly remote?: boolean;
+}
+
+/** Makes a call to an object, as `inTime` does. Throws `TransportError`. `callee`: such as "node main/1". */
+export async function reach<T>(
+  callee: string,
+  timeoutMs: number,
+  use: (signal: AbortSignal) => Promise<T>,
+  after?: After,
+): Promise<T> {
+  try {
+    return await inTime(timeoutMs, use, after);
+  } catch (error) {
+    throw toTransportError(error, callee);
+  }
+}
+
+/** Classifies and logs errors of a stub's `fetch`, and answers that can't be decoded. */
+function toTransportError(error: unknown, callee: string): TransportError {
+  if (error instanceof TransportError) return error;
+  const { overloaded = false, retryable = false, durableObjectReset = false } = (error ?? {}) as StubError;
+  const linkBroke = !overloaded && (retryable || durableObjectReset);
+  const { name, message: said = String(error) } = Object(error) as Partial<Error>;
+  const message = `${callee} did not answer${name === "AbortError" ? " in time" : `: ${said}`}`;
+  logRarely(message);
+  return new TransportError(message, { refusal: refusalIn(error), linkBroke, cause: error });
+}
+
+/** Why the platform did not let a call in. Null if the object may have begun to handle the call. */
+function refusalIn(error: unknown): FailureReason | null {
+  const { overloaded, remote, durableObjectReset } = (error ?? {}) as StubError;
+  if (durableObjectReset) return null;
+  const limit = accountLimitIn(error);
+  // A limit on rows can be reached in the middle of a request, and a leader sends an entry before it writes it.
+  if (limit !== undefined) return remote || limit.startsWith("rows") ? null : "account-limit";
+  // The flag alone is not enough: an object may also run out of memory or time while it works.
+  return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;
+}
+
+const minuteMs = 60_000;
+const linesPerMinuteMax = 100;
+
+/** What this isolate has logged in the current minute. */
+let logged = { since: 0, lines: new Set<string>() };
+
+/** Logs a line once a minute, because each heartbeat and each request fails in the same way. */
+function logRarely(line: string): void {
+  const now = Date.now();
+  if (Math.abs(now - logged.since) >= minuteMs) logged = { since: now, lines: new Set() };
+  // Each internal error of the platform has a reference of its own.
+  const key = line.replace(/reference = \w+/, "");
+  if (logged.lines.has(key) || logged.lines.size >= linesPerMinuteMax) return;
+  logged.lines.add(key);
+  console.warn(line);
+}

@@ -1,0 +1,205 @@
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../core/log/limits.ts";
+import type { OutcomeOf } from "../core/log/outcome.ts";
+import { firstSlotOf } from "../core/log/slot.ts";
+import { createCommand } from "../core/log/state.ts";
+import type { Command, DocumentCommand } from "../core/log/types.ts";
+import type { Document } from "../core/log/view.ts";
+import { toIndex } from "../core/raft/types.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import {
+  decodeSubscription,
+  encodeSubscription,
+  type Subscription,
+} from "../protocol/subscriptions/state.ts";
+import type { ResultOf } from "../protocol/transport/answers.ts";
+import type { Carried, Query } from "../protocol/transport/requests.ts";
+import { outcomeUnknown } from "./attempts.ts";
+import type { Cluster } from "./cluster.ts";
+import { type Api, clusterFor, inEach, type Visit } from "./visit.ts";
+import type { Call } from "./world.ts";
+
+/** A replicated subscription, and the version that its next write expects. */
+export interface Stored {
+  readonly subscription: Subscription;
+  readonly version: number;
+}
+
+/** The most documents in one answer. Each may have the size of an entry. */
+const pageMax = 16;
+
+/** How often a write is tried again if its answer was lost. */
+const againMax = 3;
+
+/** The subscriptions of one cluster, as replicated documents in its first group. */
+export class Store {
+  readonly #backing: Backing;
+  /** Whether an answer of the first group has shown the log. That answer has also named the groups that may lack it. */
+  #hasLog = false;
+
+  constructor(backing: Backing) {
+    this.#backing = backing;
+  }
+
+  /**
+   * Creates the log of the subscriptions in each group that has none. The leader of a later group reports changes only if its group
+   * has that log (`Notifier`). A group that is split off afterwards inherits the log, so the first group needs it too. The log is
+   * never removed: a late removal could silence a group for a new subscription. Throws the problems of `Router`.
+   */
+  async markGroups(): Promise<void> {
+    const mark = (group: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, group);
+    await inEach(
+      () => this.#backing.groups,
+      async (group) => (group === 0 && this.#hasLog ? null : mark(group)),
+    );
+    this.#hasLog = true;
+  }
+
+  async get(id: string): Promise<Stored | null> {
+    const document = await this.#document(keyOf(id));
+    return document && toStored(document);
+  }
+
+  /** The subscriptions whose ids begin with `prefix`, by id. */
+  async all(prefix = ""): Promise<readonly Stored[]> {
+    const found: Document[] = [];
+    for (;;) {
+      const page = await this.#page(keyOf(prefix), found.at(-1)?.key ?? null, pageMax);
+      found.push(...page);
+      if (page.length < pageMax) return found.map(toStored);
+    }
+  }
+
+  /**
+   * Stores a subscription, or removes it with null, if its version is the expected one (0: there is none). Returns its new
+   * version, 0 if it is removed; null if another writer was faster. If the answer is lost, the stored value shows whether the
+   * write happened. Throws the problem `outcome-unknown` if it can't tell. `carried` is as for `Backing.command`.
+   */
+  async put(
+    id: string,
+    subscription: Subscription | null,
+    expectedVersion: number,
+    carried?: Carried,
+  ): Promise<number | null> {
+    const value = subscription && encodeSubscription(subscription);
+    const key = keyOf(id);
+    const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
+    const outcome = await this.#write(command, carried);
+    return outcome === "unknown" ? this.#putAgain(command, carried) : versionIn(outcome);
+  }
+
+  /**
+   * A write whose answer was lost may still succeed later. So the same value is written again, and it does not matter
+   * which of the two writes succeeds.
+   */
+  async #putAgain(command: DocumentCommand, carried?: Carried): Promise<number | null> {
+    try {
+      for (let attempt = 0; attempt < againMax; attempt += 1) {
+        const there = await this.#found(command);
+        if (there !== null) return there;
+        const outcome = await this.#write(command, carried);
+        if (outcome !== "unknown") return versionIn(outcome) ?? (await this.#found(command));
+      }
+    } catch (error) {
+      // Whatever prevents the check or the second write, the first write may still succeed.
+      if (!(error instanceof Problem)) throw error;
+    }
+    throw outcomeUnknown();
+  }
+
+  /** Sends a write. The log is created if it is missing. */
+  async #write(command: DocumentCommand, carried?: Carried): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
+    const send = () => this.#backing.command(command, carried);
+    try {
+      const outcome = await send();
+      const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
+      if (reason === "log-not-found") await this.#backing.command(createCommand(SUBSCRIPTIONS_LOG));
+      // `overtaken`: the log is new, or the document has just changed. The expected version decides.
+      else if (reason !== "overtaken") return outcome;
+      return await send();
+    } catch (error) {
+      if (error instanceof Problem && error.kind === "outcome-unknown") return "unknown";
+      throw error;
+    }
+  }
+
+  /** The result for `put` if this value was written before; null if this value is not stored. */
+  async #found({ key, value }: DocumentCommand): Promise<number | null> {
+    const document = await this.#document(key);
+    if (document === null || value === null) return document === value ? 0 : null;
+    return isEqual(document.value, value) ? document.version : null;
+  }
+
+  async #document(key: string): Promise<Document | null> {
+    const [first] = await this.#page(key, null, 1);
+    return first?.key === key ? first : null;
+  }
+
+  async #page(prefix: string, after: string | null, limit: number): Promise<readonly Document[]> {
+    const query = { kind: "documents", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
+    const result = await this.#backing.query(query);
+    this.#hasLog = result.kind === "documents";
+    return result.kind === "documents" ? result.documents : [];
+  }
+}
+
+const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
+
+function toStored({ value, version }: Document): Stored {
+  return { subscription: decodeSubscription(value), version };
+}
+
+/** The result of a write, as `put` returns it. */
+function versionIn(outcome: OutcomeOf<DocumentCommand>): number | null {
+  if (outcome.kind === "documented") return outcome.version;
+  if (outcome.refusal.reason === "version-mismatch") return null;
+  throw new Error(`a document was refused: ${outcome.refusal.reason}`);
+}
+
+function isEqual(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+}
+
+/** One cluster, for its subscriptions. The number of a group is its first slot, which no split changes. */
+export interface Backing {
+  /** The groups that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
+  readonly groups: readonly number[];
+  /**
+   * Sends a command to the group of its log; for a system log, to `group`. `carried` names the tenant whose share and limits apply
+   * to the command. Throws the problems of `Router`.
+   */
+  command<C extends Command>(command: C, carried?: Carried, group?: number): Promise<OutcomeOf<C>>;
+  /** Asks one group, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
+  query<Q extends Query>(query: Q, group?: number): Promise<ResultOf<Q>>;
+}
+
+/** The Worker's cluster. `begin` makes a new `Call` for each request. */
+export function backingOf(api: Api, begin: () => Call): Backing {
+  let first: Cluster | null = null;
+  const known = (): readonly Cluster[] => {
+    const groups = first && api.roster.groups(first);
+    // A guess would make the streams of the other groups look deleted.
+    if (groups === null) throw new Error("the groups of the cluster are not known yet");
+    return groups;
+  };
+  const visit = async (group: number): Promise<Visit> => {
+    const call = begin();
+    first = await clusterFor(api, call);
+    const cluster = group === 0 ? first : known().find((one) => firstSlotOf(one.name) === group);
+    if (cluster === undefined) throw new Error(`no group is known at the slot ${group}`);
+    return { api, call, cluster };
+  };
+  return {
+    get groups() {
+      return known().map((group) => firstSlotOf(group.name));
+    },
+    async command<C extends Command>(command: C, carried?: Carried, group = 0) {
+      const { call, cluster } = await visit(group);
+      return api.groups.command({ ...call, ...(carried && { carried }) }, cluster, command);
+    },
+    async query<Q extends Query>(query: Q, group = 0) {
+      const { call, cluster } = await visit(group);
+      const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
+      return (await api.router.query(call, cluster, () => request)).result;
+    },
+  };
+}

@@ -1,0 +1,172 @@
+import { createReadStream, existsSync } from "node:fs";
+import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
+import { type Destination, download } from "../../../client/download-backup.ts";
+import { TimberlineError } from "../../../client/errors.ts";
+import { healthOf, lacksMajority } from "../../../client/wording/health.ts";
+import { size } from "../../../client/wording/text.ts";
+import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
+import { decodePart, type Part, Position, type WholeGroup } from "../../../core/backup/parts.ts";
+import { takeFileLock } from "../../local/data-lock.ts";
+import { connect, glanceAt, type Target } from "../connect.ts";
+import { Failure, misuse } from "../failure.ts";
+import { assertLasting } from "../files/inputs.ts";
+import { assertDirectoryOf } from "../files/write-out.ts";
+import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
+import { groupsIn, momentOf, timeOf } from "./parts-in.ts";
+import { type Report, reportOn } from "./salvage.ts";
+
+export interface BackupOptions {
+  /** An earlier backup: only what came after it is written. */
+  readonly since?: string;
+  readonly salvage?: true;
+}
+
+/** Backs up the cluster that the global options name. */
+export async function backUp(path: string, { since, salvage }: BackupOptions): Promise<void> {
+  if (salvage && since !== undefined)
+    throw misuse("--salvage reads the whole cluster, so it takes no --since.");
+  await assertDirectoryOf(path);
+  if (since !== undefined) await assertLasting(since);
+  const lockPath = `${path}.lock`;
+  const lock = takeFileLock(lockPath);
+  if (lock === null)
+    throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
+  try {
+    if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
+    const earlier = since === undefined ? [] : await groupsIn(since);
+    const groups = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
+    await tell(path, groups, salvage && (await reportOn(path)));
+  } finally {
+    lock.close();
+    // Remove the lock file only once the backup is complete: another process may have it open.
+    if (existsSync(path)) await rm(lockPath, { force: true });
+  }
+}
+
+/** Downloads into a file, and closes it. */
+function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeGroup[]> {
+  const { connection, target } = connect();
+  const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
+  const fetchAll = (onProgress: Progress) => download(connection, file, { salvage, onProgress, onLost });
+  return withProgress("Backing up", fetchAll, "entries").finally(() => file.close());
+}
+
+const isOther = (error: unknown): boolean => error instanceof BackupError && error.fault === "other";
+
+async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<readonly WholeGroup[]> {
+  const partial = `${path}.partial`;
+  const file = await BackupFile.open(partial, earlier);
+  const groups = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
+    const { isEmpty, head } = file.position;
+    if (isEmpty) await rm(partial, { force: true });
+    if (!isOther(error)) throw error;
+    if (earlier.length > 0 && head === null) throw new Failure(otherCluster);
+    throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
+  });
+  await rename(partial, path);
+  return groups;
+}
+
+/** How often a salvage begins, if the source of a group changes while it is read. */
+const salvagesMax = 3;
+
+/** A salvage never continues an earlier run, because its groups would lack all that came since. */
+async function writeSalvage(path: string): Promise<readonly WholeGroup[]> {
+  const partial = `${path}.salvaging`;
+  for (let attempt = 1; attempt <= salvagesMax; attempt += 1) {
+    await rm(partial, { force: true });
+    try {
+      const groups = await fill(await BackupFile.open(partial, []), true);
+      await rename(partial, path);
+      return groups;
+    } catch (error) {
+      if (!isOther(error)) throw error;
+      say("A group got another leader or survivor while it was read.");
+    }
+  }
+  throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
+}
+
+async function tell(path: string, groups: readonly WholeGroup[], report: Report | undefined): Promise<void> {
+  const { size: bytes } = await stat(path);
+  const cluster = groups[0]?.head.cluster;
+  const done = { file: path, cluster, ...momentOf(groups), bytes, ...report?.facts };
+  const text = `${path} has ${cluster} as of ${timeOf(groups)} (${size(bytes)}).`;
+  await answer(done, () => (report === undefined ? text : `${report.text}\n${text}`));
+}
+
+/** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
+async function reasonOf(error: unknown, target: Target, isSalvage: boolean): Promise<string> {
+  const status = await glanceAt(target);
+  if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
+  if (error instanceof TimberlineError) return error.problem.detail;
+  return status?.members.some(({ archiveFailing }) => archiveFailing)
+    ? "The backup needs the archive, and calls to it fail. The Worker's log says why."
+    : "The backup does not go on.";
+}
+
+const otherCluster = "The earlier backup is of another cluster.";
+
+/** A backup that is being written. It may continue an earlier backup. */
+export class BackupFile implements Destination {
+  readonly #file: FileHandle;
+  readonly position: Position;
+
+  private constructor(file: FileHandle, earlier: readonly WholeGroup[]) {
+    this.#file = file;
+    this.position = new Position(earlier);
+  }
+
+  /** Opens a file to go on after its last whole part, or begins a new one. Throws `Failure` if the file is not a backup. */
+  static async open(path: string, earlier: readonly WholeGroup[]): Promise<BackupFile> {
+    // The file has all records, so only its owner may read it.
+    const handle = await open(path, "a+", 0o600);
+    const file = new BackupFile(handle, earlier);
+    try {
+      const length = await file.#readWholeParts(path);
+      if (length === 0 && (await handle.stat()).size > 0)
+        throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
+      await handle.truncate(length);
+      return file;
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+  }
+
+  /** Reads the parts that an earlier run has written. Returns their length, bytes. */
+  async #readWholeParts(path: string): Promise<number> {
+    const { position } = this;
+    let [length, read] = [0, 0];
+    let end: Part | null = null;
+    try {
+      for await (const payload of framesOf(createReadStream(path))) {
+        const part = decodePart(payload, position.isEmpty);
+        if (end !== null) {
+          position.pass(end);
+          length = read;
+        }
+        if (!position.isNext(part)) break;
+        if (part.kind === "head" && !position.continuesEarlier(part)) throw new Failure(otherCluster);
+        // An end at the end of the file is asked for again, so that its group confirms that this is the same cluster.
+        end = part.kind === "end" ? part : null;
+        if (end === null) position.pass(part);
+        read += frame(payload).length;
+        // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
+        if (part.kind === "head" || part.kind === "rows") length = read;
+      }
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+    }
+    return length;
+  }
+
+  async append(payload: Uint8Array): Promise<void> {
+    await this.#file.appendFile(frame(payload));
+  }
+
+  /** Resolves once the whole file is on the disk. */
+  close(): Promise<void> {
+    return this.#file.sync().finally(() => this.#file.close());
+  }
+}

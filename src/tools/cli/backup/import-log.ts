@@ -1,0 +1,166 @@
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { pipeline } from "node:stream/promises";
+import { count } from "../../../client/wording/text.ts";
+import { JSON_TYPE } from "../../../core/log/decide-append.ts";
+import {
+  BATCH_BYTES_MAX,
+  BATCH_RECORDS_MAX,
+  EXPIRES_AT_MAX,
+  RESTORED_SEQ_MAX,
+} from "../../../core/log/limits.ts";
+import { encodeRecords, recordBytes } from "../../../core/log/records.ts";
+import { archiveByDefault, keepAll } from "../../../core/log/state.ts";
+import {
+  type BatchStep,
+  type RestoreCommand,
+  type RestoreStep,
+  type Seq,
+  toSeq,
+} from "../../../core/log/types.ts";
+import { connect } from "../connect.ts";
+import { Failure } from "../failure.ts";
+import { assertLasting } from "../files/inputs.ts";
+import { type ImportFormat, jsonLines, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
+import { answer, resumable, withProgress } from "../output.ts";
+import { type Imported, importedFrom } from "./imported.ts";
+import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
+
+/** Makes a log of a file. */
+export async function importLog(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
+  const { name } = wanted;
+  await assertLasting(path);
+  const from = `import ${await digestOf(path)}`;
+  const target = { ...wanted, from, now: Date.now() };
+  // The whole file is checked before anything is written.
+  let records = 0;
+  for await (const { step } of importSteps(path, target)) if (step.kind === "batch") records += step.count;
+  const { timberline, connection } = connect();
+  await tailsOf(timberline, from, new Set([name]), name);
+  const steps = importSteps(path, target);
+  await resumable(() =>
+    withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
+  );
+  await assertThere(timberline, [name], name);
+  await answer({ name, records }, () => `${name} has ${count(records, "record")}.`);
+}
+
+/** A digest of the file, so that only the same file can continue an import. */
+async function digestOf(path: string): Promise<string> {
+  const hash = createHash("sha256");
+  await pipeline(createReadStream(path), hash);
+  return hash.digest("hex").slice(0, 16);
+}
+
+export interface ImportTarget {
+  readonly name: string;
+  /** Names the file, like `from` of `Restored`. */
+  readonly from: string;
+  readonly format: ImportFormat;
+  readonly contentType: string | null;
+  /** The time of records that have none, ms since the epoch. */
+  readonly now: number;
+}
+
+/** The state that an imported log gets in the last step. */
+const plain = {
+  ...{ closed: false, closedBy: null, fencingToken: null, writerSeq: null },
+  ...{ retention: keepAll, archive: archiveByDefault, ttlSeconds: null, expiresAt: null },
+};
+
+/** The steps that make a log of a file's records. Throws `Failure` for a line that is not a record. */
+export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
+  const { name, from, contentType } = target;
+  const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
+  const begin = (start: Seq, createdAt: number) =>
+    toCommand({ kind: "begin", start, beyond: toSeq(0), createdAt, contentType, fork: null });
+  let start = toSeq(0);
+  let tail = start;
+  let timestamp: number | null = null;
+  for await (const batch of batchesIn(path, target)) {
+    if (timestamp === null) {
+      start = batch.start;
+      yield begin(start, batch.timestamp);
+    }
+    timestamp = batch.timestamp;
+    tail = toSeq(batch.start + batch.count);
+    yield toCommand(batch);
+  }
+  if (timestamp === null) yield begin(start, target.now);
+  const last = { tail, timestamp: timestamp ?? target.now, producer: null, deleted: false };
+  yield toCommand({ kind: "finish", state: { ...plain, earliest: start }, ...last });
+}
+
+/**
+ * The batches of a file. Records share a batch if their producer sent them together. Records without a producer share a batch if
+ * they have the same time.
+ */
+async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
+  let batch: Imported[] = [];
+  let bytes = 0;
+  let next: number | null = null;
+  // A log's times never decrease. If a message without a time got the present, all later messages would get it too.
+  let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
+  for await (const lines of linesOf(createReadStream(path), writtenBytesMax)) {
+    for (const line of jsonLines(lines)) {
+      const { timestamp = neighbourTime, ...rest } = importedFrom(line, target.format);
+      if (target.format === "kafka") neighbourTime = timestamp;
+      const imported = { ...rest, timestamp };
+      const size = recordBytes(imported.record);
+      next ??= imported.seq ?? 0;
+      assertFits(line, imported, next, target);
+      const isFull = batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX;
+      if (batch[0] !== undefined && (isFull || !isTogether(batch[0], imported))) {
+        yield stepOf(batch, next, target);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(imported);
+      bytes += size;
+      next += 1;
+    }
+  }
+  if (next !== null) yield stepOf(batch, next, target);
+}
+
+async function firstKafkaTime(path: string): Promise<number | undefined> {
+  for await (const lines of linesOf(createReadStream(path), writtenBytesMax))
+    for (const line of jsonLines(lines)) {
+      const { timestamp } = importedFrom(line, "kafka");
+      if (timestamp !== undefined) return timestamp;
+    }
+  return undefined;
+}
+
+function assertFits({ number }: Line, imported: Imported, next: number, target: ImportTarget): void {
+  const { seq = next, timestamp = 0, record } = imported;
+  if (seq !== next) throw new Failure(`Line ${number} has the record ${seq}, but ${next} comes next.`);
+  if (next >= RESTORED_SEQ_MAX)
+    throw new Failure(
+      `Line ${number} has the place ${next}, but records have places below ${RESTORED_SEQ_MAX}.`,
+    );
+  // A time in the future is allowed, because this machine's clock may be behind.
+  if (timestamp > EXPIRES_AT_MAX)
+    throw new Failure(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
+  if (target.contentType === JSON_TYPE && record.format !== "json")
+    throw new Failure(`Line ${number} has no JSON value, as a log of ${JSON_TYPE} needs.`);
+}
+
+function isTogether(a: Imported, b: Imported): boolean {
+  if (a.producer === undefined || b.producer === undefined)
+    return a.producer === b.producer && a.timestamp === b.timestamp;
+  return (["id", "epoch", "seq"] as const).every((part) => a.producer?.[part] === b.producer?.[part]);
+}
+
+/** The step for a batch. `end` is the place after its last record. */
+function stepOf(batch: readonly Imported[], end: number, { now }: ImportTarget): BatchStep {
+  const [first] = batch;
+  return {
+    kind: "batch",
+    start: toSeq(end - batch.length),
+    count: batch.length,
+    timestamp: first?.timestamp ?? now,
+    records: encodeRecords(batch.map(({ record }) => record)),
+    producer: first?.producer ?? null,
+  };
+}

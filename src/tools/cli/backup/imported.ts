@@ -1,0 +1,129 @@
+import * as z from "zod";
+import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
+import { type LogRecord, recordBytes } from "../../../core/log/records.ts";
+import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
+import { isProducerId } from "../../../protocol/http/producer-id.ts";
+import { Failure } from "../failure.ts";
+import { type ImportFormat, type Line, memberText, parsedRecord } from "../files/records.ts";
+
+const natural = z.int().min(0);
+const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");
+const isNullable = (value: unknown): boolean => value === null || wellFormed.safeParse(value).success;
+
+/** Kafka's headers: values by name, or names and values in turn. A header may have no value. */
+type KafkaHeaders = readonly (string | null)[] | Readonly<Record<string, string | null>>;
+
+const recordLine = z.object({
+  seq: natural.optional(),
+  timestamp: natural.optional(),
+  producer: z
+    .object({
+      id: z.string().refine(isProducerId, "is not the name of a producer"),
+      epoch: natural,
+      seq: natural,
+    })
+    .optional(),
+  headers: z.custom<HeadersInput>(isHeaders, "must be an object of texts").default({}),
+  data: wellFormed.optional(),
+  base64: z.base64().optional(),
+});
+
+/** Kafka writes -1 for a message without a time. */
+const kafkaTime = z
+  .int()
+  .min(-1)
+  .nullable()
+  .transform((ms) => (ms === null || ms === -1 ? undefined : ms));
+
+/** A Kafka message, as most programs write it or as kcat does. */
+const kafkaLine = z.object({
+  key: wellFormed.nullish(),
+  value: z.unknown().optional(),
+  payload: z.unknown().optional(),
+  headers: z
+    .custom<KafkaHeaders>(
+      (value) => typeof value === "object" && Object.values(value ?? {}).every(isNullable),
+      "must be an object of texts, or a list of them",
+    )
+    .nullish(),
+  timestamp: kafkaTime.optional(),
+  ts: kafkaTime.optional(),
+  offset: natural.optional(),
+});
+
+/** A record, with its original sequence number, time and producer if its line has them. */
+export interface Imported extends Pick<z.infer<typeof recordLine>, "seq" | "timestamp" | "producer"> {
+  readonly record: LogRecord;
+}
+
+/** The record in a line. Throws `Failure`. */
+export function importedFrom(line: Line, format: ImportFormat): Imported {
+  const imported = format === "kafka" ? fromKafka(line) : fromRecord(line);
+  const { record } = imported;
+  if (recordBytes(record) > RECORD_BYTES_MAX)
+    throw new Failure(`Line ${line.number} is longer than a record may be (${RECORD_BYTES_MAX} bytes).`);
+  if (record.headers.length > HEADERS_MAX)
+    throw new Failure(`Line ${line.number} has more headers than a record may have (${HEADERS_MAX}).`);
+  return imported;
+}
+
+function fromRecord(line: Line): Imported {
+  const { data, base64, headers, ...past } = checked(line, recordLine);
+  const json = memberText(line, "json");
+  const pairs = Object.entries(headers);
+  const values: readonly LogRecord[] = [
+    ...(data === undefined ? [] : [recordOf("text", pairs, data)]),
+    ...(json === null ? [] : [recordOf("json", pairs, json)]),
+    ...(base64 === undefined ? [] : [recordOf("binary", pairs, Buffer.from(base64, "base64"))]),
+  ];
+  const [record] = values;
+  if (record === undefined || values.length > 1)
+    throw new Failure(`Line ${line.number} is not a record: it needs one of json, data and base64.`);
+  return { ...past, record };
+}
+
+/** The record of a Kafka message. Offsets may have gaps, so the record gets a new place. Its offset becomes a header. */
+function fromKafka(line: Line): Imported {
+  const message = checked(line, kafkaLine);
+  const { key, value = message.payload, timestamp = message.ts, offset } = message;
+  // A message that deletes its key has the value null, which is kept. Only a missing value is an error.
+  if (value === undefined)
+    throw new Failure(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
+  const { headers: given } = message;
+  const pairs = [
+    ...(Array.isArray(given) ? inTurn(given) : Object.entries(given ?? {})),
+    ...(typeof key === "string" ? [["key", key] as const] : []),
+    ...(offset === undefined ? [] : [["offset", String(offset)] as const]),
+  ].map(([name, text]) => [name, text ?? ""] as const);
+  const names = pairs.map(([name]) => name);
+  const repeated = names.find((name, at) => names.indexOf(name) < at);
+  if (repeated !== undefined)
+    throw new Failure(
+      `Line ${line.number} has the header ${JSON.stringify(repeated)} twice. A record has each name once, and the import adds key and offset.`,
+    );
+  const record =
+    typeof value === "string"
+      ? recordOf("text", pairs, value)
+      : recordOf("json", pairs, memberText(line, message.value === undefined ? "payload" : "value") ?? "");
+  return { timestamp, record };
+}
+
+/** kcat lists names and values in turn. */
+function inTurn(texts: readonly (string | null)[]): readonly (readonly [string, string | null])[] {
+  return texts.flatMap((name, at) => (at % 2 === 0 ? [[name ?? "", texts[at + 1] ?? null] as const] : []));
+}
+
+function recordOf(
+  format: LogRecord["format"],
+  headers: LogRecord["headers"],
+  value: string | Buffer,
+): LogRecord {
+  return { format, headers, value: Buffer.from(value) };
+}
+
+function checked<T extends z.ZodType>(line: Line, schema: T): z.infer<T> {
+  const result = schema.safeParse(parsedRecord(line));
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  throw new Failure(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);
+}

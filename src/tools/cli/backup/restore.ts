@@ -1,0 +1,222 @@
+import { isProblem, TimberlineError } from "../../../client/errors.ts";
+import type { Subscription, SubscriptionSettings } from "../../../client/subscription.ts";
+import type { Timberline } from "../../../client/timberline.ts";
+import { count } from "../../../client/wording/text.ts";
+import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
+import type { FoundLog } from "../../../core/backup/found-logs.ts";
+import { type Moment, theEnd } from "../../../core/backup/moment.ts";
+import { stepsOf } from "../../../core/backup/replay.ts";
+import { groupIdOf } from "../../../core/log/slot.ts";
+import { isIncomplete } from "../../../core/log/state.ts";
+import { matchesGlob } from "../../../protocol/subscriptions/glob.ts";
+import {
+  decodeSubscription,
+  type Link,
+  type Subscription as SavedSubscription,
+  type SubscriptionConfiguration,
+} from "../../../protocol/subscriptions/state.ts";
+import { connect } from "../connect.ts";
+import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
+import { assertLasting } from "../files/inputs.ts";
+import { answer, resumable, withProgress } from "../output.ts";
+import { momentOf, partsIn, timeOf } from "./parts-in.ts";
+import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
+
+export interface RestoreOptions {
+  readonly verify?: true;
+  readonly log?: string;
+  readonly as?: string;
+  readonly until?: Moment;
+  readonly keepAll?: true;
+  readonly subscriptions?: true;
+}
+
+/** Restores what the options select into the cluster that the global options name. */
+export async function restore(paths: readonly string[], options: RestoreOptions): Promise<void> {
+  const { log, as = log, until = theEnd, verify, keepAll = false, subscriptions = false } = options;
+  if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
+  if (subscriptions && log !== undefined)
+    throw misuse("--subscriptions is for the whole cluster, and not for --log.");
+  for (const path of paths) await assertLasting(path);
+  const contents = await contentsOf(partsIn(paths), until);
+  if (Number.isFinite(until.index) && contents.groups.length > 1 && log === undefined)
+    throw misuse("Each group of this backup has its own indexes. Give --until a time, or name a --log.");
+  const files = paths.join(" with ");
+  const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
+  if (selection === null)
+    throw new Failure(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
+  const found = summaryOf(contents, selection);
+  const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
+  const aged = keepAll ? "" : agedText(selection);
+  const text = (): string =>
+    `${textOf(found, momentText(until, contents))}${hiddenText(selection)}${gapText(selection)}${aged}${rest}`;
+  if (verify) return answer(found, () => `${files} is whole. ${text()}`);
+  const client = connect();
+  const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
+  const wanted = new Set(selection.targets.map(({ name }) => name));
+  const tails = await tailsOf(client.timberline, from, wanted, as ?? null);
+  const steps = stepsOf(() => partsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
+  await resumable(async () => {
+    await withProgress("Restoring", (progress) =>
+      sendSteps(client.connection, steps, progress, found.records),
+    );
+    if (log === undefined)
+      for (const [prefix, limits] of contents.limits) await client.timberline.cluster().limit(prefix, limits);
+    if (subscriptions) await restoreSubscriptions(client.timberline, contents);
+  });
+  await assertThere(client.timberline, lastingNames(selection, keepAll), as ?? null);
+  await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
+  if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
+}
+
+/** The logs that exist after a restore. Expired logs are deleted at once. */
+function lastingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
+  const now = Date.now();
+  const lasting = targets.filter(
+    ({ log, state }) => !log.deleted && (keepsAll || state.expiresAt === null || state.expiresAt > now),
+  );
+  return lasting.map(({ name }) => name);
+}
+
+/** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
+function nameOf({ cluster, groups }: Contents, { index, time: last }: Moment): string {
+  const moment = [index, last].filter(Number.isFinite).join("");
+  const entries = groups.reduce((sum, { end }) => sum + end.index, 0);
+  return `${cluster}@${entries}/${groups.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
+}
+
+function summaryOf({ cluster, groups, subscriptions }: Contents, { targets }: Selection) {
+  const logs = targets.filter(({ log }) => !log.deleted);
+  const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
+  const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
+  const lost = groups
+    .filter(({ head }) => head.salvagedFrom === "nobody")
+    .map(({ head }) => groupIdOf(head.cluster));
+  const facts = {
+    logs: logs.length,
+    records,
+    incomplete,
+    ...(lost.length > 0 && { lost }),
+    subscriptions: [...subscriptions.keys()],
+  };
+  return { cluster, ...momentOf(groups), ...facts };
+}
+
+type Summary = ReturnType<typeof summaryOf>;
+
+const restoredText = (name: string, { incomplete, lost }: Summary): string =>
+  incomplete.length === 0 && !lost ? `${name} has it all.` : `${name} has all that the backup has.`;
+
+/** The moment as of which a backup is restored. */
+const momentText = ({ index, time: last }: Moment, { groups }: Contents): string =>
+  Number.isFinite(index) ? `index ${index}` : timeOf(groups, last);
+
+function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: string): string {
+  const lines = [
+    `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`,
+    incomplete.length > 0 &&
+      `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
+    lost &&
+      `The salvage lacks all logs of group ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
+  ];
+  return lines.filter(Boolean).join("\n");
+}
+
+/** Names the logs that get a second name. */
+function hiddenText({ targets }: Selection): string {
+  const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
+  if (hidden.length === 0) return "";
+  return `\nThese logs get a second name, because another group had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
+}
+
+/** Names the logs of a salvage that lose the records before a gap. */
+function gapText({ targets }: Selection): string {
+  const cut = targets
+    .filter(({ log }) => log.hasGap)
+    .map(({ name, state }) => `${name} at ${state.earliest}`);
+  return cut.length === 0
+    ? ""
+    : `\nThese logs begin after records that the salvage lacks: ${cut.join(", ")}.`;
+}
+
+/** Names the logs that may lose records as soon as they are restored. */
+function agedText({ targets }: Selection): string {
+  const now = Date.now();
+  const aged = targets.filter(({ log, state: { createdAt, retention, expiresAt } }) => {
+    const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
+    return !log.deleted && firstLoss <= now;
+  });
+  if (aged.length === 0) return "";
+  return `\nBy their settings, these logs at once drop the records that are too old by now: ${aged.map(({ name }) => name).join(", ")}. To keep them, restore with --keep-all, under another name or into a new cluster.`;
+}
+
+function subscriptionsText({ subscriptions }: Summary, areRestored: boolean): string {
+  if (subscriptions.length === 0) return "";
+  const verb = areRestored
+    ? "Its subscriptions too"
+    : "Its subscriptions come back only with --subscriptions";
+  return `\n${verb}: ${subscriptions.join(", ")}.`;
+}
+
+type LogsByName = ReadonlyMap<string, FoundLog>;
+
+/**
+ * Creates the subscriptions of a backup again, each with its tenant and positions. Their logs must exist. A subscription whose id is
+ * taken stays as it is. If the server refuses some subscriptions, this creates the others and then throws `Failure`.
+ */
+async function restoreSubscriptions(
+  timberline: Timberline,
+  { subscriptions, logs }: Contents,
+): Promise<void> {
+  const taken = new Set((await timberline.subscriptions()).map(({ id }) => id));
+  const byName = new Map(logs.map((log) => [log.name, log]));
+  const refused: string[] = [];
+  for (const [id, document] of subscriptions) {
+    if (taken.has(id)) continue;
+    const saved = decodeSubscription(document);
+    try {
+      await make(timberline.subscription(id), saved, byName);
+    } catch (error) {
+      const isInvalid = error instanceof TimberlineError && [400, 409].includes(error.problem.status);
+      if (!isInvalid && !isProblem(error, "quota-exceeded")) throw error;
+      refused.push(`${id} (${sentenceOf(error)})`);
+    }
+  }
+  if (refused.length > 0)
+    throw new Failure(`The logs are there, but not these subscriptions: ${refused.join(", ")}.`);
+}
+
+async function make(
+  subscription: Subscription,
+  { configuration, links, prefix, limits }: SavedSubscription,
+  logs: LogsByName,
+): Promise<void> {
+  const { pattern, streams } = configuration;
+  const from = new Map(links.map((link) => [link.path, firstOpen(link, logs.get(link.path))]));
+  // The settings still name logs that were unlinked later. Keep the settings: a program may send them at each start.
+  const unlinked = streams.filter((path) => !from.has(path));
+  // If the pattern matches such a log, it stays linked. It had no cursor, so none of its records is done.
+  for (const path of unlinked)
+    if (pattern === null || !matchesGlob(pattern, path)) from.set(path, logs.get(path)?.tail ?? 0);
+  const owner = (prefix !== "" || limits !== undefined) && { tenant: { prefix, limits } };
+  await subscription.create({ ...settingsOf(configuration), ...owner, from: Object.fromEntries(from) });
+  for (const path of unlinked) await subscription.unlink(path);
+}
+
+function settingsOf(configuration: SubscriptionConfiguration): SubscriptionSettings {
+  const { pattern, streams: logs, webhookUrl, wakeStream, leaseTtlMs: lease, description } = configuration;
+  const woken = webhookUrl === null ? { wakeLog: wakeStream ?? "" } : { webhook: webhookUrl };
+  return {
+    ...(pattern === null ? {} : { pattern }),
+    ...(description === null ? {} : { description }),
+    ...woken,
+    logs,
+    lease,
+  };
+}
+
+/** The first record of a log that is not done. If the log was deleted and created again, this is the new log's first record. */
+function firstOpen({ log, acked }: Link, found: FoundLog | undefined): number {
+  if (found === undefined) return 0;
+  return log === null || log === found.id ? Math.min(acked, found.tail) : found.state.start;
+}

@@ -1,0 +1,128 @@
+import type { Call, Connection } from "../../../client/connection.ts";
+import { isProblem } from "../../../client/errors.ts";
+import type { LogDescription } from "../../../client/log-description.ts";
+import { pause } from "../../../client/pause.ts";
+import type { Timberline } from "../../../client/timberline.ts";
+import { RESTORE_STEPS_MAX } from "../../../core/log/limits.ts";
+import { pack } from "../../../core/log/packed.ts";
+import type { RestoreCommand } from "../../../core/log/types.ts";
+import { exitCodes, Failure } from "../failure.ts";
+import { type Progress, say } from "../output.ts";
+
+/** The most bytes of records in one request. One step always fits. */
+const bytesMax = 524_288;
+
+/** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
+const [fullMs, fullPauseMs] = [60_000, 500];
+
+/** The answer of a cluster with several groups that has done only the first steps of a request. */
+interface PartlyDone {
+  readonly done: number;
+}
+
+/** Sends the steps in their order, one request at a time, and shows the progress towards `total` records. */
+export async function sendSteps(
+  connection: Connection,
+  steps: AsyncIterable<RestoreCommand>,
+  progress: Progress,
+  total: number,
+): Promise<void> {
+  let done = 0;
+  let isTold = false;
+  /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
+  const send = async (call: Call, deadline: number): Promise<PartlyDone | undefined> => {
+    try {
+      return await connection.json(call);
+    } catch (error) {
+      if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
+      if (!isTold)
+        say(
+          "The cluster is full. Waiting up to a minute for room: trim or delete logs, unless the archive makes some.",
+        );
+      isTold = true;
+      await pause(fullPauseMs);
+      return send(call, deadline);
+    }
+  };
+  for await (const commands of requestsOf(steps)) {
+    for (let left = commands; left.length > 0; ) {
+      const call = {
+        method: "POST",
+        path: "cluster/restore",
+        headers: { "Content-Type": "application/vnd.timberline.restore" },
+        body: new Uint8Array(pack(left)),
+        isRepeatable: true,
+      };
+      const partly = await send(call, performance.now() + fullMs);
+      left = left.slice(partly?.done ?? left.length);
+    }
+    done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
+    progress(Math.min(done, total), total);
+  }
+}
+
+async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
+  let commands: RestoreCommand[] = [];
+  let bytes = 0;
+  for await (const command of steps) {
+    const { step } = command;
+    const more =
+      step.kind === "batch" ? step.records.length : step.kind === "snapshot" ? step.value.length : 0;
+    if (commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax)) {
+      yield commands;
+      commands = [];
+      bytes = 0;
+    }
+    commands.push(command);
+    bytes += more;
+  }
+  if (commands.length > 0) yield commands;
+}
+
+/**
+ * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to restore. `only` is the
+ * single log to restore; null: the whole cluster. Throws `Failure` if a log with a wanted name exists, but was not restored from
+ * the file that `from` names. The first run for a whole cluster throws if the cluster has any log.
+ */
+export async function tailsOf(
+  timberline: Timberline,
+  from: string,
+  wanted: ReadonlySet<string>,
+  only: string | null,
+): Promise<ReadonlyMap<string, number>> {
+  const tails = new Map<string, number>();
+  const others: string[] = [];
+  for await (const { name, tail, restored } of logsThere(timberline, only))
+    if (restored?.from === from) tails.set(name, tail);
+    else others.push(name);
+  const inTheWay = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
+  if (inTheWay !== undefined) throw new Failure(inTheWayText(inTheWay, only), exitCodes.refused);
+  return tails;
+}
+
+/** Throws `Failure` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
+export async function assertThere(
+  timberline: Timberline,
+  names: readonly string[],
+  only: string | null,
+): Promise<void> {
+  const missing = new Set(names);
+  for await (const { name } of logsThere(timberline, only)) missing.delete(name);
+  if (missing.size === 0) return;
+  throw new Failure(
+    `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. Bring each back under another name.`,
+  );
+}
+
+async function* logsThere(timberline: Timberline, only: string | null): AsyncGenerator<LogDescription> {
+  try {
+    yield* only === null ? timberline.logs() : [await timberline.log(only).describe()];
+  } catch (error) {
+    if (!isProblem(error, "log-not-found")) throw error;
+  }
+}
+
+function inTheWayText(name: string, only: string | null): string {
+  if (only !== null) return `Nothing was done: there is a log ${name} already. Choose another name.`;
+  return `Nothing was done: the cluster has a log ${name} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one group, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
+}

@@ -1,0 +1,226 @@
+import { text } from "node:stream/consumers";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import type { Region } from "../../client/cluster-status.ts";
+import { parseDuration } from "../../client/options.ts";
+import type { Start } from "../../client/reading.ts";
+import { elsewhere, places } from "../../client/wording/settings.ts";
+import { groupCounts } from "../../core/log/slot.ts";
+import { instantOf } from "../../protocol/http/instant.ts";
+import { Failure } from "./failure.ts";
+
+/** Fills an empty command of Commander with its help, its inputs and its action. */
+type Definition = (command: Command) => void;
+
+/** An argument or an option, and how its value is found once the command line is parsed. */
+export interface Input<T> {
+  readonly made: Argument | Option;
+  valueIn(command: Command): T;
+}
+
+type Inputs = Readonly<Record<string, Input<unknown>>>;
+
+/** The values of inputs, under the same keys. An input that the user has left out has no key. */
+type Values<Takes extends Inputs, All = { [Key in keyof Takes]: ReturnType<Takes[Key]["valueIn"]> }> = {
+  readonly [Key in keyof All as undefined extends All[Key] ? never : Key]: All[Key];
+} & { readonly [Key in keyof All]?: NonNullable<All[Key]> };
+
+/** Defines a command. Its name is its key in a `group`. */
+export function command<Takes extends Inputs>(spec: {
+  readonly about: string;
+  readonly alias?: string;
+  /** More help, below the options. */
+  readonly notes?: string;
+  /** What follows the command's name in the example of the help. */
+  readonly example?: string;
+  /** The arguments in their order, and the options. */
+  readonly takes?: Takes;
+  run(values: Values<Takes>): Promise<void>;
+}): Definition {
+  const inputs = Object.entries(spec.takes ?? {});
+  return (own) => {
+    for (const [, { made }] of inputs)
+      if (made instanceof Option) own.addOption(made);
+      else own.addArgument(made);
+    if (spec.alias !== undefined) own.alias(spec.alias);
+    if (spec.notes !== undefined) own.addHelpText("after", `\n${spec.notes}`);
+    addExample(own, spec.example);
+    own.description(spec.about).action(() => {
+      const values = inputs.map(([key, input]) => [key, input.valueIn(own)]);
+      return spec.run(Object.fromEntries(values.filter(([, value]) => value !== undefined)));
+    });
+  };
+}
+
+/** Defines a command that has other commands below it, in the order of the help. The command `usual` runs if none is named. */
+export function group(
+  about: string,
+  commands: Readonly<Record<string, Definition>>,
+  usual?: string,
+): Definition {
+  return (parent) => {
+    parent.description(about);
+    for (const [name, define] of Object.entries(commands))
+      define(parent.command(name, { isDefault: name === usual }));
+  };
+}
+
+export function addExample(command: Command, example = ""): void {
+  const pathOf = (one: Command | null): string => (one === null ? "" : `${pathOf(one.parent)}${one.name()} `);
+  command.addHelpText("after", `\nExample:\n  ${pathOf(command)}${example}`.trimEnd());
+}
+
+/** A function that turns a text into a value, or a list of the allowed texts. */
+type Reader<T> = ((text: string) => T) | readonly T[];
+
+function setReader(input: Argument | Option, read: Reader<unknown> | undefined): void {
+  if (Array.isArray(read)) input.choices(read);
+  if (typeof read === "function") input.argParser(input.variadic ? eachBy(read) : read);
+}
+
+function eachBy(read: (text: string) => unknown) {
+  return (text: string, earlier: unknown): unknown => [earlier ?? [], read(text)].flat();
+}
+
+/** The value of an input with this syntax. `a...` gives a list. */
+type Value<Syntax, T> = Syntax extends `${string}...${string}` ? readonly T[] : T;
+
+/** An argument: `<required>` or `[optional]`. */
+export function argument<Syntax extends string, const T = string>(
+  syntax: Syntax,
+  about: string,
+  read?: Reader<T>,
+): NoInfer<Input<Value<Syntax, Syntax extends `<${string}` | `${string}...]` ? T : T | undefined>>> {
+  const made = new Argument(syntax, about);
+  setReader(made, read);
+  return { made, valueIn: (command) => command.processedArgs[command.registeredArguments.indexOf(made)] };
+}
+
+/** An option: `--flag` or `--name <VALUE>`. `usual` is its default, as a user would write it. */
+export function option<Syntax extends string, const T = string, Usual extends string | undefined = undefined>(
+  syntax: Syntax,
+  about: string,
+  read?: Reader<T>,
+  usual?: Usual,
+): NoInfer<Input<(Syntax extends `${string}>` ? Value<Syntax, T> : true) | Extract<Usual, undefined>>> {
+  const made = new Option(syntax, about);
+  setReader(made, read);
+  if (usual !== undefined) made.default(made.parseArg?.(usual, undefined), usual);
+  return { made, valueIn: (command) => command.getOptionValue(made.attributeName()) };
+}
+
+export const log = argument("<log>", "the name of the log");
+
+/** The option of a command that destroys something. */
+export const yes = option("-y, --yes", "do not ask");
+
+/** The option of a command about the nodes of one group. */
+export const groupOption = option("--group <ID>", "one of the cluster's groups, if it has several", groupId);
+
+/** Reads the id of a group. */
+export function groupId(text: string): string {
+  if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
+  throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline groups` shows it.");
+}
+
+/** Reads a number of groups. */
+export function groupCount(text: string): (typeof groupCounts)[number] {
+  const groups = groupCounts.find((count) => String(count) === text);
+  if (groups !== undefined) return groups;
+  throw new InvalidArgumentError(`It is one of ${groupCounts.join(", ")}.`);
+}
+
+/** Options of every command. */
+export interface GlobalOptions {
+  readonly url?: string;
+  readonly context?: string;
+  readonly json?: true;
+}
+
+/** The global options of this run. They are set before its command begins. */
+export const globalOptions: GlobalOptions = {};
+
+/** Adds the global options. They may stand before and after the name of a command. */
+export function addGlobalOptions(program: Command): void {
+  program
+    .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
+    .addOption(new Option("--context <NAME>", "a cluster that `context add` has saved").conflicts("url"))
+    .option("--json", "answer in JSON, for programs")
+    .hook("preAction", () => void Object.assign(globalOptions, program.opts()));
+}
+
+/** Reads an address. A wrong one is refused here, because later it would look like a cluster that does not answer. */
+function address(text: string): string {
+  const url = URL.parse(text);
+  if (url?.protocol === "http:" || url?.protocol === "https:") return text;
+  throw new InvalidArgumentError("It begins with http:// or https://.");
+}
+
+/** Reads a whole number. */
+export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
+  return (text) => {
+    const value = Number(text);
+    if (/^\d+$/.test(text) && value >= min && value <= max) return value;
+    const bounds = max === Number.MAX_SAFE_INTEGER ? `from ${min} on` : `from ${min} to ${max}`;
+    throw new InvalidArgumentError(`It is a whole number ${bounds}.`);
+  };
+}
+
+/** Reads a time span such as `90s`, `15m`, `12h` or `7d`, as ms. */
+export function duration(text: string): number {
+  const ms = parseDuration(text) ?? 0;
+  if (ms > 0 && Number.isSafeInteger(ms)) return ms;
+  throw new InvalidArgumentError("It is a number and its unit: 90s, 15m, 12h or 7d.");
+}
+
+/**
+ * Reads a time as the API does, as ms since the epoch. It refuses short numbers: they may be seconds, or a date without hyphens.
+ */
+export function instant(text: string): number {
+  const ms = /^\d{1,12}$/.test(text) ? null : instantOf(text);
+  if (ms !== null) return ms;
+  throw new InvalidArgumentError(
+    "It is a date and time with its offset, such as 2026-01-31T08:00Z or 2026-01-31T08:00+01:00, or ms since 1970.",
+  );
+}
+
+/** Reads a text that must not be empty. A shell variable that is not set gives an empty text. */
+export function name(text: string): string {
+  if (text !== "") return text;
+  throw new InvalidArgumentError("It is empty.");
+}
+
+/** Reads a place in a log. */
+export function position(text: string): Start {
+  if (text === "earliest" || text === "tail" || text === "snapshot") return text;
+  if (/^-?\d+$/.test(text)) return text.startsWith("-") ? { last: whole()(text.slice(1)) } : whole()(text);
+  if (text.startsWith("time:")) return { time: instant(text.slice("time:".length)) };
+  throw new InvalidArgumentError(
+    "It is a sequence number, earliest, tail, snapshot, -N for the last N records, or time:2026-01-31T08:00Z.",
+  );
+}
+
+export function region(text: string): Region {
+  if (Object.hasOwn(places, text)) return text as Region;
+  throw new InvalidArgumentError(`The regions are ${Object.keys(places).join(", ")}.`);
+}
+
+const noteOn = (region: string): string =>
+  region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
+
+export const regionHelp = `Regions:\n${Object.entries(places)
+  .map(([region, place]) => `  ${region.padEnd(8)} ${place}${noteOn(region)}`)
+  .join("\n")}`;
+
+/**
+ * Reads a secret from the standard input if `isInput`, or else from the environment. A secret in an argument would be visible to
+ * other users of the machine, and would stay in the shell's history.
+ */
+export async function secretFrom(
+  variable: string | undefined,
+  isInput: true | undefined,
+): Promise<string | undefined> {
+  if (isInput !== true) return variable || undefined;
+  const secret = (await text(process.stdin)).trim();
+  if (secret === "") throw new Failure("The standard input is empty: there is no secret in it.");
+  return secret;
+}

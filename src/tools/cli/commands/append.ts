@@ -1,0 +1,139 @@
+import { randomId } from "../../../client/appending.ts";
+import { OutcomeUnknownError } from "../../../client/errors.ts";
+import { argument, command, log, name, option, whole } from "../command.ts";
+import { connect } from "../connect.ts";
+import { exitCodes, Failure } from "../failure.ts";
+import { type AppendTarget, appendBatches, batchesOf, nothing, type Total } from "../files/append-batches.ts";
+import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
+import { type InputFormat, inputFormats } from "../files/records.ts";
+import { answer, onInterrupt, type Progress, quoted, resumable, say, withProgress } from "../output.ts";
+
+export const append = command({
+  about: "Append files, or what comes on the standard input. The first append creates the log.",
+  example: "orders orders.txt",
+  takes: {
+    log,
+    paths: argument("[files...]", "files; `-`, or none: the standard input"),
+    format: option(
+      "--format <FORMAT>",
+      "each line a record, each line a JSON value, records of `read --json`, or each file one record",
+      inputFormats,
+      "lines",
+    ),
+    id: option(
+      "--id <ID>",
+      "a name for this append: if it is run again with the same input, nothing is stored twice",
+      name,
+    ),
+    expectedSeq: option("--expected-seq <SEQ>", "only if this is the log's next sequence number", whole()),
+    fencingToken: option("--fencing-token <TOKEN>", "only if this is the log's fencing token"),
+    close: option("--close", "close the log after the last record; that can't be undone"),
+  },
+  async run({ log, paths, format, id, ...terms }) {
+    const inputs = await inputsOf(paths);
+    const { connection, timberline } = connect();
+    const onCreated = (): void => say(`Created the log ${log}.`);
+    const target = {
+      connection,
+      log,
+      id: id ?? randomId(),
+      ...terms,
+      onCreated,
+      isMixed: format === "records",
+    };
+    // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
+    const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
+    const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
+    const startedAt = performance.now();
+    let total = isLive ? await appendLive(inputs, format, target) : await appendFiles(inputs, format, target);
+    // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
+    if (terms.close === true && !total.closed) {
+      if (closesOnCondition)
+        throw new Failure(
+          `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
+        );
+      try {
+        total = { ...total, closed: (await timberline.log(log).close()).closed };
+      } catch (error) {
+        if (total.records > 0) say(`Appended ${placeOf(total)}. Only closing the log failed:`);
+        throw error;
+      }
+    }
+    const seconds = (performance.now() - startedAt) / 1_000;
+    await answer(total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
+  },
+});
+
+/** Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one. */
+async function appendFiles(
+  inputs: readonly Input[],
+  format: InputFormat,
+  target: AppendTarget,
+): Promise<Total> {
+  const expected = inputs.every(({ isFile }) => isFile) ? await countRecords(inputs, format) : null;
+  const again = `\n  ${commandAgain(target.id)}`;
+  let total = nothing;
+  const send = async (progress: Progress): Promise<Total> => {
+    for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
+      // Say it now: after a crash the program can't.
+      if (total === nothing && next.records !== expected) say(`If this is interrupted, go on with:${again}`);
+      total = next;
+      progress(total.records, expected ?? total.records);
+    }
+    return total;
+  };
+  try {
+    return await resumable(() => withProgress("Appending", send), `Nothing is half done. To go on:${again}`);
+  } catch (error) {
+    if (total !== nothing || error instanceof OutcomeUnknownError)
+      say(`This did not finish. To go on:${again}`);
+    throw error;
+  }
+}
+
+/** Appends records as they arrive, without waiting for a full batch. */
+async function appendLive(
+  inputs: readonly Input[],
+  format: InputFormat,
+  target: AppendTarget,
+): Promise<Total> {
+  if (process.stdin.isTTY) say("Type records, one a line. End with Ctrl-D.");
+  const stop = new AbortController();
+  const release = onInterrupt(() => stop.abort());
+  let total = nothing;
+  try {
+    const batches = batchesOf(recordsIn(inputs, format, stop.signal), true);
+    for await (total of appendBatches(batches, target, true));
+    return total;
+  } catch (error) {
+    const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;
+    // Batches go one after the other, so none is under way when the input ends. But the last batch may have failed.
+    if (error === stop.signal.reason) throw new Failure(`Interrupted. ${appended}.`, exitCodes.interrupted);
+    if (total !== nothing) say(`${appended}. The rest failed:`);
+    throw error;
+  } finally {
+    release();
+  }
+}
+
+/** The command line of this run, with its id. Without npx, the shell may not find the program. */
+function commandAgain(id: string): string {
+  const given = process.argv.slice(2);
+  // After `--` there are only files.
+  const end = given.indexOf("--");
+  const options = given.splice(0, end === -1 ? given.length : end);
+  if (!options.some((option) => option.startsWith("--id"))) options.push("--id", id);
+  const npx = process.env.npm_lifecycle_event === "npx" ? "npx " : "";
+  return `${npx}timberline ${[...options, ...given].map(quoted).join(" ")}`;
+}
+
+function summary(total: Total, seconds: number): string {
+  if (total.records === 0) return "Appended nothing: the input is empty.";
+  const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them stored before`;
+  return `Appended ${placeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
+}
+
+function placeOf({ records, start, end }: Total): string {
+  if (start === null) return `${records} records`;
+  return records === 1 ? `1 record at ${start}` : `${records} records at ${start} to ${(end ?? 0) - 1}`;
+}

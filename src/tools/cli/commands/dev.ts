@@ -1,0 +1,113 @@
+import { InvalidArgumentError } from "commander";
+import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
+import { isLocalVariable, variableNames } from "../../local/variables.ts";
+import { argument, command, groupCount, name, option, whole } from "../command.ts";
+import { localData, projectFolder, targetOf } from "../connect.ts";
+import { Failure, misuse } from "../failure.ts";
+import { answer, quoted, say } from "../output.ts";
+import { makeProject, ownDevCommand } from "../project.ts";
+
+type Vars = Readonly<Record<string, string>>;
+
+export const dev = command({
+  about: "Run a cluster on this machine until it is interrupted. Its logs are kept.",
+  example: "--port 8788 --auth",
+  takes: {
+    port: option(
+      "--port <N>",
+      "port on 127.0.0.1; 0: any free one (default: 8787, or a free one if that is in use)",
+      whole(0, 65_535),
+    ),
+    data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
+    nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["3", "5"]),
+    groups: option(
+      "--groups <N>",
+      "how many Raft groups share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
+      groupCount,
+    ),
+    distant: option(
+      "--distant",
+      "put the nodes as far apart as their regions, with the timing of production; a region can then hang",
+    ),
+    auth: option(
+      "--auth",
+      "ask for a token, as in production; the first start makes one that may do everything",
+    ),
+    vars: option(
+      "--var <NAME=VALUE>",
+      "set a variable of the Worker; without =VALUE, the value comes from the environment. May be given several times",
+      variable,
+    ),
+  },
+  async run({ port = null, data, nodes, groups, distant, auth = false, vars: given = {} }) {
+    const own = data === localData ? ownDevCommand(projectFolder()) : null;
+    if (own !== null)
+      throw new Failure(
+        `This project's Worker contains its cluster: start it with \`${own}\`. For a second cluster, with other logs and without your routes, add --data with a new directory.`,
+      );
+    const vars: Vars = {
+      ...given,
+      ...(groups && { GROUPS: String(groups) }),
+      ...(distant && { DISTANT: "on" }),
+    };
+    if (auth && vars.ADMIN_TOKEN !== undefined)
+      throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
+    if (!auth && asksForToken(vars) && !vars.ADMIN_TOKEN)
+      throw misuse("Add --auth: creating the cluster needs an admin token.");
+    if (!auth && process.env.ADMIN_TOKEN && vars.ADMIN_TOKEN === undefined)
+      say("ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
+    // Loaded on demand: only this command needs this code, which requires a newer Node.
+    const { serve } = await import("../../local/serve.ts");
+    await serve({ port, data, nodes: nodes ? Number(nodes) : null, makesToken: auth, vars, isTarget });
+  },
+});
+
+function isTarget(url: string): boolean {
+  try {
+    return targetOf({}).url === url;
+  } catch {
+    // Commands speak to another cluster of this project, and that cluster is stopped.
+    return false;
+  }
+}
+
+/** Reads one variable. Commander passes the `others` of earlier options. */
+function variable(text: string, others: Vars = {}): Vars {
+  const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
+  if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
+  if (given !== undefined && /^(ADMIN_TOKEN|JWT_SECRET)/.test(name))
+    throw new InvalidArgumentError(
+      `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,
+    );
+  const value = given ?? process.env[name];
+  if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
+  // The data directory keeps this number, so a wrong one must not get there.
+  if (name === "GROUPS") groupCount(value);
+  return { ...others, [name]: value };
+}
+
+export const init = command({
+  about: "Make a project that runs a cluster here, and deploys it to your Cloudflare account.",
+  example: "my-log",
+  takes: { directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)") },
+  async run({ directory = "." }) {
+    makeProject(directory);
+    await answer({ directory }, nextSteps);
+  },
+});
+
+function nextSteps({ directory }: { readonly directory: string }): string {
+  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
+  return `Made a project in ${directory}. Start a cluster on this machine:
+
+${enter}  npm install
+  npm start
+
+Then, in another terminal, append a record and follow the log:
+
+${enter}  echo 'first light' | npx timberline append hello
+  npx timberline tail hello -f
+
+http://127.0.0.1:8787 in a browser shows the log and the nodes.
+README.md says how to deploy it.`;
+}

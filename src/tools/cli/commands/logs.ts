@@ -1,0 +1,213 @@
+import type { LogCreated, LogDescription, LogSettings, Retention } from "../../../client/log-description.ts";
+import { archiveText, retentionText, signedPermissions } from "../../../client/wording/settings.ts";
+import { distance, exactSpan, size, time } from "../../../client/wording/text.ts";
+import { argument, command, duration, group, instant, log, option, whole, yes } from "../command.ts";
+import { connect } from "../connect.ts";
+import { exitCodes, Failure, misuse } from "../failure.ts";
+import { answer, confirm, pairs, say } from "../output.ts";
+
+const seconds = (text: string): number => Math.ceil(duration(text) / 1_000);
+const lowerCase = (text: string): string => text.toLowerCase();
+
+export const logs = group("List, create, change and delete logs.", {
+  ls: command({
+    about: "List logs by name, by size or by last change. On a terminal, public logs are marked.",
+    example: "orders/",
+    takes: {
+      given: argument("[prefix]", "only names that begin like this; without it all that the token allows"),
+      sort: option(
+        "--sort <BY>",
+        "put the largest logs first, or the logs that changed last, and show that value",
+        ["size", "change"],
+      ),
+    },
+    async run({ given, sort }) {
+      const { target, timberline } = connect();
+      const prefix = given ?? signedPermissions(target.token ?? "")?.prefix ?? "";
+      const logs = timberline.logs({ prefix });
+      let hasSome = false;
+      for await (const log of sort === undefined ? logs : await sorted(logs, sort)) {
+        hasSome = true;
+        // In a pipe a line must stay a name, so that the next program can use it.
+        const mark = log.public && process.stdout.isTTY ? "  (public)" : "";
+        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + mark);
+      }
+      if (!hasSome)
+        say(prefix === "" ? "There are no logs." : `There are no logs whose names begin with ${prefix}`);
+    },
+  }),
+
+  create: command({
+    about: "Create a log, or change what an existing log keeps and who may read it.",
+    example: "metrics --keep-for 7d",
+    takes: {
+      name: log,
+      yes,
+      ageMs: option("--keep-for <TIME>", "trim older records, for example 7d", duration),
+      records: option("--keep-records <N>", "keep the newest N records", whole(1)),
+      bytes: option("--keep-bytes <N>", "keep at least the newest N bytes", whole(1)),
+      keepAll: option("--keep-all", "remove these limits"),
+      afterAgeMs: option("--archive-after <TIME>", "archive older records, for example 7d", duration),
+      afterBytes: option("--archive-bytes <N>", "archive the records before the newest N bytes", whole(1)),
+      isPublic: option("--public", "let everybody read its records, without a token"),
+      isPrivate: option("--private", "take that back"),
+      ttlS: option("--ttl <TIME>", "delete the log when it was not used for this long, such as 1h", seconds),
+      expiresAt: option("--expires <WHEN>", "delete the log then, for example 2030-12-31T08:00Z", instant),
+      contentType: option("--content-type <TYPE>", "the media type of all records", lowerCase),
+    },
+    async run({ name, yes, keepAll, ageMs = null, records = null, bytes = null, ...others }) {
+      // A log gets the fixed settings only when it is created.
+      const { afterAgeMs = null, afterBytes = null, isPublic, isPrivate, ...fixed } = others;
+      const retention = { ageMs, records, bytes };
+      const archive = { afterAgeMs, afterBytes };
+      if (keepAll && hasBound(retention)) throw misuse("--keep-all can't be used with a limit.");
+      if (isPublic && isPrivate) throw misuse("--public can't be used with --private.");
+      const rules = {
+        ...(isPublic || isPrivate ? { public: !isPrivate } : {}),
+        ...(keepAll || hasBound(retention) ? { retention } : {}),
+        ...(hasBound(archive) ? { archive } : {}),
+      };
+      const log = connect().timberline.log(name);
+      // The rules are set in a second request, because they may drop records if the log exists.
+      const found = await log.create(fixed);
+      if (!found.created) assertHas(found, fixed);
+      const kept = retentionText(found.retention);
+      const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
+      if (mayDrop(found, retention)) await confirm(warning, yes);
+      if (isPublic && !found.public && !found.created)
+        await confirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
+      const now = Object.keys(rules).length === 0 ? found : await log.create({ ...fixed, ...rules });
+      const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
+      const what = found.created ? "Created." : `It existed already.${before}`;
+      await answer({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
+    },
+  }),
+
+  describe: command({
+    about: "Show the state and the settings of a log.",
+    example: "orders",
+    takes: { log },
+    run: async ({ log }) => answer(await connect().timberline.log(log).describe(), logText),
+  }),
+
+  fork: command({
+    about: "Make a log that begins with the records of another one. From there, each goes its own way.",
+    example: "orders orders-trial --until 100",
+    takes: {
+      source: argument("<source>", "the log whose records it begins with"),
+      name: argument("<fork>", "the new log"),
+      until: option("--until <SEQ>", "only the records before this sequence number", whole()),
+    },
+    run: async ({ source, name, ...options }) =>
+      answer(await connect().timberline.log(source).fork(name, options), ({ created, tail }) =>
+        created
+          ? `${name} begins with the ${tail} records of ${source}.`
+          : `${name} is this fork already. It ends at ${tail}.`,
+      ),
+  }),
+
+  rm: command({
+    about: "Delete a log with all its records.",
+    example: "orders-trial",
+    takes: { log, yes },
+    async run({ log, yes }) {
+      await confirm(`This deletes the log ${log} with all its records, for good.`, yes);
+      await connect().timberline.log(log).delete();
+      await answer({ name: log, deleted: true }, () => `Deleted ${log}.`);
+    },
+  }),
+
+  trim: command({
+    about: "Drop the records before a sequence number. That can't be undone.",
+    example: "orders 1000",
+    takes: { log, before: argument("<seq>", "the first record that stays", whole()), yes },
+    async run({ log, before, yes }) {
+      await confirm(`This drops all records of ${log} before ${before}, for good.`, yes);
+      const changed = await connect().timberline.log(log).trim(before);
+      await answer(changed, ({ earliest }) => `${log} begins at ${earliest} now.`);
+    },
+  }),
+
+  close: command({
+    about: "Close a log: it takes no more records, and its readers learn that it ends. That can't be undone.",
+    example: "orders-2025",
+    takes: { log, yes },
+    async run({ log, yes }) {
+      await confirm(`This closes ${log} for good: it never takes another record.`, yes);
+      const changed = await connect().timberline.log(log).close();
+      await answer(changed, ({ tail }) => `${log} is closed. It ends at ${tail}.`);
+    },
+  }),
+
+  fence: command({
+    about: "Set the fencing token: appends with another token are refused from now on.",
+    example: "orders writer-2 --expected writer-1",
+    takes: {
+      log,
+      token: argument("[token]", "the new token; without it the log has none"),
+      expected: option("--expected <TOKEN>", "only if this is the token now"),
+    },
+    async run({ log, token = null, ...condition }) {
+      const has = token === null ? "no fencing token" : `the fencing token ${token}`;
+      await answer(
+        await connect().timberline.log(log).fence(token, condition),
+        () => `${log} has ${has} now.`,
+      );
+    },
+  }),
+});
+
+async function sorted(logs: AsyncIterable<LogDescription>, by: "size" | "change"): Promise<LogDescription[]> {
+  const all: LogDescription[] = [];
+  for await (const log of logs) all.push(log);
+  const rankOf = ({ bytes, timestamp }: LogDescription): number => (by === "size" ? bytes : timestamp);
+  return all.sort((a, b) => rankOf(b) - rankOf(a));
+}
+
+/** The value by which a log was sorted. */
+const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): string =>
+  (by === "size" ? size(bytes) : distance(timestamp)).padStart(10);
+
+const hasBound = (rule: object): boolean => Object.values(rule).some((bound) => bound !== null);
+
+function assertHas(log: LogCreated, fixed: LogSettings): void {
+  const names = ["ttlS", "expiresAt", "contentType"] as const;
+  if (names.every((name) => fixed[name] === undefined || fixed[name] === log[name])) return;
+  throw new Failure(
+    `Nothing was done: ${log.name} exists with other settings, and --ttl, --expires and --content-type can't be changed.`,
+    exitCodes.refused,
+  );
+}
+
+/** Whether the log has records, and one of the wanted limits is lower than the current one. */
+function mayDrop({ earliest, tail, retention }: LogCreated, wanted: Retention): boolean {
+  const bounds = ["ageMs", "records", "bytes"] as const;
+  return (
+    tail > earliest && bounds.some((bound) => (wanted[bound] ?? Infinity) < (retention[bound] ?? Infinity))
+  );
+}
+
+/** A log's description for people. Settings that are not set are left out. */
+function logText(log: LogDescription): string {
+  const records = log.tail - log.earliest;
+  const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;
+  return pairs({
+    log: log.name,
+    records: `${range} (${size(log.bytes)})`,
+    created: time(log.createdAt),
+    changed: time(log.timestamp),
+    restored:
+      log.restored?.whole === false &&
+      "not whole yet: it takes no records. Run the same restore or import again, or delete it",
+    closed: log.closed ? "yes: no more records will come" : null,
+    public: log.public ? "yes: everybody can read its records" : null,
+    keeps: retentionText(log.retention),
+    archives: archiveText(log.archive),
+    archived: log.archived > (log.fork?.until ?? log.earliest) ? `records before ${log.archived}` : null,
+    type: log.contentType,
+    "fencing token": log.fencingToken,
+    "fork of": log.fork && `${log.fork.source}, up to ${log.fork.until}`,
+    expires: log.expiresAt && time(log.expiresAt),
+    "time to live": log.ttlS && `${exactSpan(log.ttlS * 1_000)} after its last use`,
+  });
+}

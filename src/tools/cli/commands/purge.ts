@@ -1,0 +1,25 @@
+import { count } from "../../../client/wording/text.ts";
+import { argument, command, option } from "../command.ts";
+import { connect } from "../connect.ts";
+import { answer, confirmByName, say } from "../output.ts";
+
+export const purge = command({
+  about: "Erase a cluster that this Worker served under an earlier name, and its archive.",
+  notes:
+    "That can't be undone. Backups stay, and the cluster that the variable CLUSTER names is refused. After a failure, run it again. Do not use the name again.",
+  example: "main",
+  takes: {
+    name: argument("<old-name>", "what the variable CLUSTER was before"),
+    confirm: option("--confirm <NAME>", "the old name again, instead of typing it"),
+  },
+  async run({ name, confirm }) {
+    const cluster = connect().timberline.cluster();
+    say(`This erases the cluster ${name} with all its logs and its archive, for good. Backups stay.`);
+    await confirmByName(name, confirm);
+    await answer(await cluster.purge(name), ({ groups, nodes, volumes }) =>
+      nodes + volumes === 0
+        ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
+        : `Erased ${name}: ${count(nodes, "node")} in ${count(groups.length, "group")}, and ${count(volumes, "volume")} of the archive.`,
+    );
+  },
+});

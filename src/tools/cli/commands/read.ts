@@ -1,0 +1,110 @@
+import { Connection, logPath } from "../../../client/connection.ts";
+import { type LinesPage, linesPage, readLines, type Start } from "../../../client/reading.ts";
+import { command, globalOptions, log, option, position, whole } from "../command.ts";
+import { connect } from "../connect.ts";
+import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";
+import { endWithReader, type Progress, say, withProgress, write } from "../output.ts";
+
+const pageRecords = 10_000;
+
+export const output = option("-o, --output <FILE>", "write to a file");
+
+const format = option(
+  "--format <FORMAT>",
+  "the bytes as they were appended, with place and time, or JSON (as --json)",
+  outputFormats,
+  "text",
+);
+
+export const read = command({
+  about: "Write a log's records, up to its present end: the same bytes that `append` took.",
+  example: "orders --from -100",
+  takes: {
+    log,
+    from: option(
+      "--from <PLACE>",
+      "a sequence number, earliest, snapshot, -N (the last N) or time:2026-01-31T08:00Z",
+      position,
+      "earliest",
+    ),
+    until: option("--until <SEQ>", "no record at or after this sequence number", whole()),
+    limit: option("-n, --limit <N>", "records, at most", whole(1)),
+    format,
+    output,
+  },
+  run({ log, format, output, limit = Infinity, ...range }) {
+    const options = { ...range, limit: Math.min(limit, pageRecords) };
+    const pages = readLines(connect().connection, logPath(log, "records"), options);
+    return writePages(pages, { format: globalOptions.json ? "json" : format, output }, limit, range.until);
+  },
+});
+
+/** Writes at most `limit` records of pages that end at `until`, to a file or to the standard output. */
+export function writePages(
+  pages: AsyncIterable<LinesPage>,
+  { format, output }: { readonly format: OutputFormat; readonly output: string | undefined },
+  limit = Infinity,
+  until = Infinity,
+): Promise<void> {
+  const isOnTerminal = output === undefined && process.stdout.isTTY;
+  async function* chunks(progress: Progress): AsyncGenerator<Buffer> {
+    let done = 0;
+    for await (const { records, next, tail } of pages) {
+      yield shown(records.slice(0, limit - done), format, isOnTerminal);
+      done += records.length;
+      if (done >= limit) return;
+      // On a terminal, the records themselves show the progress.
+      if (!isOnTerminal) progress(done, done + Math.min(until, tail) - next);
+    }
+  }
+  return withProgress("Reading", (progress) => writeOut(chunks(progress), output));
+}
+
+export const tail = command({
+  about: "Show the newest records of a log, and with -f each new one until the log is closed.",
+  example: "orders -f",
+  takes: {
+    log,
+    lines: option("-n, --lines <N>", "how many records", whole(), "10"),
+    follow: option("-f, --follow", "wait for more"),
+    place: option(
+      "--from <PLACE>",
+      "begin there instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
+      position,
+    ),
+    format,
+  },
+  async run({ log, lines, follow, place, format }) {
+    const { connection } = connect();
+    const path = logPath(log, "records");
+    const from = place ?? (lines === 0 ? "tail" : { last: lines });
+    if (follow) endWithReader();
+    const chosen = globalOptions.json ? "json" : format;
+    const pages = follow ? followLines(connection, path, from) : readLines(connection, path, { from });
+    for await (const { records, closed } of pages) {
+      if (records.length > 0) await write(shown(records, chosen, process.stdout.isTTY));
+      if (follow && closed) say("The log is closed: no more records will come.");
+    }
+  },
+});
+
+/** Each page waits this long for the next record, ms. */
+const waitMs = 30_000;
+
+/** The records from a place on, and then each new one, until the log is closed. It waits through an outage of any length. */
+export async function* followLines(
+  connection: Connection,
+  path: string,
+  from: Start,
+): AsyncGenerator<LinesPage> {
+  // The first read is linearizable, so it sees all earlier appends. Later pages need not ask the leader.
+  let page = await linesPage(connection, path, { from });
+  const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
+  patient.saw(connection.index);
+  while (!page.closed) {
+    yield page;
+    const consistency = page.isCrowded ? "cached" : "local";
+    page = await linesPage(patient, path, { from: page.next, waitMs, consistency });
+  }
+  yield page;
+}

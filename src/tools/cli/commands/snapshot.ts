@@ -1,0 +1,54 @@
+import { isUtf8 } from "node:buffer";
+import { readFile } from "node:fs/promises";
+import { logPath } from "../../../client/connection.ts";
+import type { SnapshotSaved } from "../../../client/log.ts";
+import { argument, command, group, log, option, whole, yes } from "../command.ts";
+import { connect } from "../connect.ts";
+import { Failure } from "../failure.ts";
+import { assertFile } from "../files/inputs.ts";
+import { answer, confirm } from "../output.ts";
+
+const contentTypes = { json: "application/json", text: "text/plain", bytes: "application/octet-stream" };
+
+export const snapshot = group("Save or delete the snapshot of a log. `read --from snapshot` shows it.", {
+  save: command({
+    about: "Save the state that the records before a sequence number result in.",
+    example: "cart 1000 cart.json --trim",
+    takes: {
+      log,
+      before: argument("<seq>", "the first record that the state does not include", whole()),
+      file: argument("<file>", "the state: at most 1 MiB"),
+      format: option("--format <FORMAT>", "how readers get the state", ["json", "text", "bytes"], "json"),
+      trim: option("--trim", "then drop the records before it"),
+      yes,
+    },
+    async run({ log, before, file, format, trim, yes }) {
+      await assertFile(file);
+      const bytes = await readFile(file);
+      if (format !== "bytes" && !isUtf8(bytes))
+        throw new Failure(`${file} is not UTF-8: use --format bytes.`);
+      if (trim) await confirm(`This drops all records of ${log} before ${before}, for good.`, yes);
+      // The file goes as it is: parsing it would round large numbers.
+      const saved = await connect().connection.json<SnapshotSaved>({
+        ...{ method: "PUT", path: logPath(log, "snapshot"), query: { before, trim }, isRepeatable: true },
+        ...{ headers: { "Content-Type": contentTypes[format] }, body: bytes },
+      });
+      await answer(saved, ({ before, stored }) =>
+        stored
+          ? `Saved the state of ${log} before ${before}.`
+          : `${log} keeps its snapshot before ${before}.`,
+      );
+    },
+  }),
+
+  rm: command({
+    about: "Delete the snapshot of a log.",
+    example: "cart",
+    takes: { log, yes },
+    async run({ log, yes }) {
+      await confirm(`This deletes the snapshot of ${log}, for good. Trimmed records don't come back.`, yes);
+      await connect().timberline.log(log).deleteSnapshot();
+      await answer({ name: log, deleted: true }, () => `${log} has no snapshot now.`);
+    },
+  }),
+});

@@ -1,0 +1,172 @@
+import { existsSync, mkdirSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import type { ClusterStatus } from "../../client/cluster-status.ts";
+import { Connection } from "../../client/connection.ts";
+import { isProblem, type Problem } from "../../client/errors.ts";
+import type { Attempt } from "../../client/options.ts";
+import { Timberline } from "../../client/timberline.ts";
+import { healthOf, lacksMajority } from "../../client/wording/health.ts";
+import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
+import { type GlobalOptions, globalOptions } from "./command.ts";
+import { Failure, sentenceOf } from "./failure.ts";
+import { say } from "./output.ts";
+
+/** The connections of a command to its cluster. */
+export interface Client {
+  readonly target: Target;
+  readonly timberline: Timberline;
+  /** A plain connection, for records whose text must stay as it is. */
+  readonly connection: Connection;
+}
+
+/** The cluster that the options, the environment or the context name. No request is sent. */
+export function connect(given: GlobalOptions = globalOptions): Client {
+  const target = targetOf(given);
+  const options = { ...target, onAttempt: tellTrouble(target) };
+  return { target, timberline: new Timberline(options), connection: new Connection(options) };
+}
+
+/** The status of a cluster; null if there is none. It asks once, and prints nothing. */
+export function glanceAt(target: Target): Promise<ClusterStatus | null> {
+  const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
+  return cluster.status().catch(() => null);
+}
+
+/** Temporary problems, after which the client tries again. */
+const passing: readonly Problem["kind"][] = [
+  "unreachable",
+  "unexpected-answer",
+  "no-leader",
+  "archive-unavailable",
+  "members-silent",
+  "upgrade-under-way",
+  "unavailable",
+  "outcome-unknown",
+  "too-many-requests",
+];
+
+/**
+ * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
+ * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
+ */
+function tellTrouble(target: Target): (attempt: Attempt) => void {
+  let isTold = false;
+  let before: unknown;
+  let limited = 0;
+  const explain = async (): Promise<void> => {
+    const status = await glanceAt(target);
+    const isOver = before === undefined;
+    if (status === null || isOver || isTold || !lacksMajority(status)) return;
+    say(`${healthOf(status).text} Trying again.`);
+    isTold = true;
+  };
+  return ({ error, attempt }) => {
+    const repeated = attempt === 1 ? undefined : before;
+    // A limit of the account ends a command. Only a tail or a consumer goes on, with new requests.
+    limited = isProblem(error, "account-limit") ? limited + 1 : 0;
+    if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
+    before = error;
+    if (attempt === 1 && isProblem(error, "no-leader")) void explain();
+    if (attempt === 1) return;
+    const isPassing = isProblem(error, ...passing);
+    if (isPassing && !isTold && isProblem(repeated, ...passing))
+      say(`${repeated.problem.detail} Trying again.`);
+    isTold = isPassing;
+  };
+}
+
+/** Where `timberline dev` keeps its cluster, below the folder in which it is started. */
+export const localData = ".timberline";
+
+/** The cluster that a command speaks to. */
+export interface Target {
+  readonly url: string;
+  readonly token: string | undefined;
+}
+
+/** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
+export function targetOf({ url, context }: GlobalOptions): Target {
+  const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
+  const chosen = given === undefined ? chosenContext(context) : undefined;
+  const fromEnvironment = process.env.TIMBERLINE_TOKEN || undefined;
+  return {
+    // A getter, because `localUrl` throws for a stopped cluster, and not every command needs the address.
+    get url() {
+      return given ?? chosen?.url ?? localUrl();
+    },
+    // A context's token is sent only to that context's address.
+    token: context === undefined ? (fromEnvironment ?? chosen?.token) : (chosen?.token ?? fromEnvironment),
+  };
+}
+
+/**
+ * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual local address. Throws
+ * `Failure` if the cluster is stopped, because another cluster may have its address by now.
+ */
+function localUrl(): string {
+  for (const folder of new Set([process.cwd(), projectFolder()])) {
+    const data = join(folder, localData);
+    const url = addressIn(data);
+    if (typeof url === "string") return url;
+    if (url === null)
+      throw new Failure(
+        `The cluster in ${data} does not run. \`timberline dev\` starts it. To speak to another one, give its --url.`,
+      );
+  }
+  return "http://127.0.0.1:8787";
+}
+
+/** The nearest folder with a package.json, or else the working directory. */
+export function projectFolder(): string {
+  let folder = process.cwd();
+  while (!existsSync(join(folder, "package.json")))
+    if (dirname(folder) === folder) return process.cwd();
+    else folder = dirname(folder);
+  return folder;
+}
+
+function chosenContext(name: string | undefined): Context | undefined {
+  const chosen = name ?? readContexts().current;
+  return chosen === null ? undefined : contextNamed(chosen);
+}
+
+/** A cluster that a user comes back to. */
+interface Context {
+  readonly url: string;
+  readonly token?: string | undefined;
+}
+
+export interface Contexts {
+  /** The context to use if none is named; null: none. */
+  readonly current: string | null;
+  readonly contexts: Readonly<Record<string, Context>>;
+}
+
+/** The file of the contexts, in the usual folder for settings. */
+function contextsFile(): string {
+  const settings = process.env.XDG_CONFIG_HOME || join(homedir(), ".config");
+  return join(settings, "timberline", "config.json");
+}
+
+export function readContexts(): Contexts {
+  return readJson<Contexts>(contextsFile()) ?? { current: null, contexts: {} };
+}
+
+/** Saves the contexts. Only the owner can read the file, because it may have tokens. */
+export function writeContexts(contexts: Contexts): void {
+  const file = contextsFile();
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  replaceJson(file, contexts, 0o600);
+}
+
+/** A context by its name. Throws `Failure` if there is none. */
+export function contextNamed(name: string): Context {
+  const { contexts } = readContexts();
+  const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
+  if (context !== undefined) return context;
+  const names = Object.keys(contexts);
+  const others =
+    names.length === 0 ? "`timberline context add` makes one." : `There are ${names.join(", ")}.`;
+  throw new Failure(`There is no context ${name}. ${others}`);
+}

@@ -1,0 +1,110 @@
+import { optionsFrom } from "../../protocol/platform/node-options.ts";
+import { objectGb } from "../strict/rules.ts";
+
+/** A steady load: appends of one record each, at equal intervals. */
+export interface Load {
+  readonly appendsPerS: number;
+  /** Clients that follow the log over WebSockets, spread over the nodes. */
+  readonly readers: number;
+  readonly nodes: number;
+  /** The round trip between two nodes, ms. */
+  readonly roundTripMs: number;
+  /** Whether the writers are nearer to a follower than to the leader. */
+  readonly isNearFollower?: boolean | undefined;
+}
+
+/** The rows of an entry: the entry itself, one in the index of logs, and one in the index of producers. */
+export const rowsOfEntry = 3;
+
+/** How long an object works on a request, apart from the calls that it waits for, s. */
+const handledS = 0.002;
+
+const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
+
+/** What a cluster with the settings of production does in a second. */
+export function workOf(load: Load): Work {
+  const { appendsPerS, nodes, roundTripMs } = load;
+  const sleeps = 1_000 / appendsPerS > sleepAfterMs;
+  const { requests, rows, calls } = sleeps ? asleepBetween(load) : awake(load);
+  // A follower that forwards an append wakes first, which costs a row.
+  const forwarded = load.isNearFollower && nodes === 3 ? appendsPerS : 0;
+  // Concurrent calls overlap, so a node waits at most one second in each second.
+  const waitedS = (count: number): number => (nodes === 1 ? 0 : Math.min(1, (count * roundTripMs) / 1_000));
+  return {
+    requests: requests + forwarded,
+    rows: rows + appendsPerS * nodes * rowsOfEntry + (sleeps ? forwarded : 0),
+    activeS: waitedS(calls) + waitedS(forwarded) + (requests + forwarded) * handledS,
+  };
+}
+
+/** The work of one second: requests, rows that are not entries, and rounds of the leader's calls. */
+interface Rates {
+  readonly requests: number;
+  readonly rows: number;
+  readonly calls: number;
+}
+
+/** The rates if each append wakes the cluster. Each node writes a mark when it falls asleep again. */
+function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
+  const followers = nodes - 1;
+  // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.
+  const told = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
+  const requests = appendsPerS * (1 + 2 * followers + told);
+  return { requests, rows: appendsPerS * nodes, calls: 2 * appendsPerS };
+}
+
+/**
+ * The rates of an awake cluster. Alarms ring for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
+ * row.
+ */
+function awake({ appendsPerS, nodes, readers }: Load): Rates {
+  const followers = nodes - 1;
+  if (followers === 0) return { requests: appendsPerS + 1, rows: 1, calls: 0 };
+  const distanceMs = 1_000 / appendsPerS;
+  const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
+  const alarms = 1_000 / (heartbeatMs - Math.min(distanceMs, heartbeatMs) / 2);
+  const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
+  const told = readersAtFollowers(nodes, readers);
+  const requests = appendsPerS * (1 + followers + told) + heartbeats * followers + alarms + elections;
+  return { requests, rows: alarms + elections, calls: appendsPerS + heartbeats };
+}
+
+/** The followers that have readers. */
+const readersAtFollowers = (nodes: number, readers: number): number => Math.min(nodes - 1, readers);
+
+/** The work of a cluster that Cloudflare bills. */
+export interface Work {
+  /** Requests to objects, and alarms that rang. 20 WebSocket messages count as one request. */
+  readonly requests: number;
+  /** Rows written, with index rows and each alarm that was set. */
+  readonly rows: number;
+  /** Seconds in which an object works, summed over all objects. */
+  readonly activeS: number;
+}
+
+/** A price beyond what the plan includes each month. */
+interface Price {
+  readonly included: number;
+  /** The price of one unit, $. */
+  readonly each: number;
+}
+
+const million = 1_000_000;
+
+/** The Workers Paid plan in 2026: docs/explanation/cost.md has the sources. */
+export const prices = {
+  plan: 5,
+  requests: { included: million, each: 0.15 / million },
+  rows: { included: 50 * million, each: 1 / million },
+  activeS: { included: 400_000 / objectGb, each: (12.5 / million) * objectGb },
+  storedGb: { included: 5, each: 0.2 },
+  workerRequests: { included: 10 * million, each: 0.3 / million },
+} as const satisfies Record<string, number | Price>;
+
+/** The price of an amount in a month, $. */
+export const priceOf = ({ included, each }: Price, amount: number): number =>
+  Math.max(0, amount - included) * each;
+
+/** The price of work, without the amounts that the plan includes, $. */
+export const fullPriceOf = ({ requests, rows, activeS }: Work): number =>
+  requests * prices.requests.each + rows * prices.rows.each + activeS * prices.activeS.each;

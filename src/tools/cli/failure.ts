@@ -1,0 +1,93 @@
+import { CommanderError } from "commander";
+import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../../client/errors.ts";
+import { visible } from "../../client/wording/text.ts";
+
+/** How a command ended, for scripts. docs/reference/cli.md lists them. */
+export const exitCodes = {
+  done: 0,
+  failed: 1,
+  wrongUsage: 2,
+  /** A condition of the command did not hold, so nothing happened. */
+  refused: 3,
+  /** A write may have happened, or may still happen. */
+  unknown: 4,
+  /** 128 plus the number of SIGINT, as in shells. */
+  interrupted: 130,
+} as const;
+
+/** A command can't go on; the message says why, and what to do. */
+export class Failure extends Error {
+  override readonly name = "Failure";
+  readonly exitCode: number;
+
+  constructor(message: string, exitCode: number = exitCodes.failed) {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+export const helpAdvice = "Add --help to see how it is used.";
+
+/** The failure of a command line whose options don't fit together. */
+export const misuse = (message: string) => new Failure(`${message}\n${helpAdvice}`, exitCodes.wrongUsage);
+
+/** Advice for the problems whose own text is written for programs. */
+const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
+  unreachable: "Check the address, or start a cluster on this machine with `timberline dev`.",
+  unauthorized: "Set TIMBERLINE_TOKEN, or keep a token with `timberline context add`.",
+  "log-not-found": "`timberline logs ls` shows the logs that there are.",
+  "unexpected-answer": "Check the address, and its path if it has one.",
+  "log-gone": "Its name is free again once they are deleted too. Until then, choose another name.",
+  "content-type-mismatch":
+    "A log of application/json takes only JSON values: append them with --format json.",
+  "log-exists": "Choose another name.",
+  "cluster-incomplete": "Run the same command again.",
+  "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",
+  "no-leader": "`timberline status` shows why.",
+  "upgrade-under-way":
+    "`timberline status` shows them. If a node is down, bring it back or replace it first.",
+};
+
+/** The problems of a condition that did not hold. */
+const refusals: readonly Problem["kind"][] = [
+  "sequence-mismatch",
+  "fenced",
+  "log-closed",
+  "log-exists",
+  "version-mismatch",
+  "lease-held",
+  "stale-configuration",
+];
+
+/** How a problem's text begins if the API refuses a name in a path, or the id of a subscription. */
+const wrongName = /^(?:path "(\w+)"|id): /;
+
+/** An error in one or two sentences. */
+export function sentenceOf(error: unknown): string {
+  if (!(error instanceof TimberlineError)) return describeError(error);
+  const { kind } = error.problem;
+  const detail = visible(error.problem.detail).replace(wrongName, (_, of) =>
+    of ? `The name of the ${of} ` : "The id ",
+  );
+  const last = error.cause instanceof TimberlineError ? visible(error.cause.problem.detail) : "";
+  const news = last.replace(detail, "").trim();
+  const cause = detail.includes(news) ? "" : ` The last answer: ${news}`;
+  const isDeleted = isProblem(error, "log-not-found") && error.problem.deleted === true;
+  const todo = isDeleted ? "`timberline logs create NAME` makes a new one." : advice[kind];
+  return [`${detail}${cause}`, todo].filter((part) => part !== undefined).join(" ");
+}
+
+export function exitCodeOf(error: unknown): number {
+  // Commander has its own codes, and ends with 0 after `--help`.
+  if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.wrongUsage;
+  if (error instanceof Failure) return error.exitCode;
+  if (error instanceof OutcomeUnknownError) return exitCodes.unknown;
+  const isRefused = error instanceof TimberlineError && refusals.includes(error.problem.kind);
+  return isRefused ? exitCodes.refused : exitCodes.failed;
+}
+
+/** The message of an error and of its causes. The error of `fetch` says only that it failed. */
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? `${error.message}: ${describeError(error.cause)}` : error.message;
+}

@@ -1,0 +1,173 @@
+import { type AppendTerms, appendBatch, type ProducerBatch } from "../../../client/appending.ts";
+import { type Connection, logPath } from "../../../client/connection.ts";
+import { isProblem } from "../../../client/errors.ts";
+import type { LogDescription } from "../../../client/log-description.ts";
+import { readLines } from "../../../client/reading.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
+import { Failure } from "../failure.ts";
+import { say } from "../output.ts";
+import { bytesIn, type Outgoing } from "./records.ts";
+
+/**
+ * Where batches go, and with which options. `expectedSeq` is the place of the first record, and no other writer may come between
+ * the batches. `close` is sent with the last batch. The other options are sent with every batch.
+ */
+export interface AppendTarget extends AppendTerms {
+  readonly connection: Connection;
+  readonly log: string;
+  /** The producer's id. The same batches under the same id are appended only once. */
+  readonly id: string;
+  /** Called when the log did not exist, and was created. */
+  readonly onCreated?: () => void;
+  /** Later batches may have other forms of records than the first, so a new log gets no media type. */
+  readonly isMixed?: boolean;
+}
+
+/** What was appended so far. */
+export interface Total {
+  readonly records: number;
+  /** Records that an earlier run had appended. */
+  readonly duplicates: number;
+  /** The position of the first record; null: there is none yet, or it is no longer known. */
+  readonly start: number | null;
+  /** One past the last record; null: there is none yet, or it is no longer known. */
+  readonly end: number | null;
+  /** Whether the log is known to be closed now. */
+  readonly closed: boolean;
+}
+
+export const nothing: Total = { records: 0, duplicates: 0, start: null, end: null, closed: false };
+
+interface Batch {
+  readonly records: readonly string[];
+  /** True if the input has ended. A batch of a live input is sent before that is known. */
+  readonly isLast: boolean;
+}
+
+/**
+ * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run gives them the same
+ * numbers. Throws as `appendBatch` does.
+ */
+export async function* appendBatches(
+  batches: AsyncIterable<Batch>,
+  target: AppendTarget,
+  isLive = false,
+): AsyncGenerator<Total> {
+  let total = nothing;
+  let batch = { id: target.id, epoch: 0, seq: 0 };
+  let storedAt: number | undefined;
+  for await (const { records, isLast } of batches) {
+    const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
+    const terms = { expectedSeq, close: isLast ? target.close : undefined };
+    const send = () => appendOnce(records, batch, { ...target, ...terms });
+    const { start, end, closed, duplicate, timestamp } = await send().catch(async (error: unknown) => {
+      if (!isLive || storedAt === undefined || !isProblem(error, "producer-sequence-gap")) throw error;
+      // A log forgets a producer whose records were trimmed long ago, and then takes only a batch 0.
+      await assertSameLog(target, storedAt);
+      batch = { ...batch, epoch: batch.epoch + 1, seq: 0 };
+      return send();
+    });
+    storedAt = timestamp ?? storedAt;
+    total = {
+      records: total.records + records.length,
+      duplicates: total.duplicates + (duplicate ? records.length : 0),
+      start: total === nothing ? start : total.start,
+      end,
+      closed,
+    };
+    batch = { ...batch, seq: batch.seq + 1 };
+    yield total;
+  }
+}
+
+/** Throws unless the log is still the one that stored a batch at `storedAt`, ms since the epoch on the log's clock. */
+async function assertSameLog({ connection, log }: AppendTarget, storedAt: number): Promise<void> {
+  const { createdAt } = await connection.ask<LogDescription>("GET", logPath(log));
+  if (createdAt > storedAt)
+    throw new Failure(`${log} was deleted and created again. The new log lacks the earlier records.`);
+}
+
+/** Where a batch is, and whether an earlier run had appended it. */
+type Place = Pick<Total, "start" | "end" | "closed"> & {
+  readonly duplicate: boolean;
+  readonly timestamp?: number;
+};
+
+async function appendOnce(
+  records: readonly string[],
+  batch: ProducerBatch,
+  target: AppendTarget,
+): Promise<Place> {
+  const { connection, log, id, onCreated, ...options } = target;
+  try {
+    const place = await appendBatch(connection, log, records, batch, options);
+    const { start, end, duplicate, created } = place;
+    if (created) onCreated?.();
+    // A duplicate gets the positions of the first attempt, which may have had other records.
+    if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
+      throw new Failure(
+        `An append with the id ${id} has stored other records before. To go on with them, give the same input. For a new input, change --id or leave it out.`,
+      );
+    return place;
+  } catch (error) {
+    if (!isProblem(error, "batch-trimmed")) throw error;
+    // The batch's place is known only if no other writer could come between.
+    const { expectedSeq: start = null } = target;
+    return {
+      start,
+      end: start === null ? null : start + records.length,
+      closed: error.problem.closed,
+      duplicate: true,
+    };
+  }
+}
+
+/** Whether the log has these records from `start` on. Also true if they can't be compared: not readable, or trimmed. */
+async function wasAppended(
+  records: readonly string[],
+  start: number,
+  { connection, log }: AppendTarget,
+): Promise<boolean> {
+  const stored: string[] = [];
+  try {
+    const range = { from: start, until: start + records.length };
+    for await (const page of readLines(connection, logPath(log, "records"), range))
+      stored.push(...page.records);
+  } catch (error) {
+    if (isProblem(error, "forbidden", "trimmed")) return true;
+    throw error;
+  }
+  return Buffer.concat(stored.map(bytesIn)).equals(Buffer.concat(records.map(bytesIn)));
+}
+
+/**
+ * Gathers records into full batches. The same records always give the same batches, so another run can send them again. With
+ * `isLive`, no record waits for others that have not come yet.
+ */
+export async function* batchesOf(
+  chunks: AsyncIterable<readonly Outgoing[]>,
+  isLive: boolean,
+): AsyncGenerator<Batch> {
+  let records: string[] = [];
+  let bytes = 0;
+  const take = (isLast: boolean): Batch => {
+    const batch = { records, isLast };
+    records = [];
+    bytes = 0;
+    return batch;
+  };
+  for await (const chunk of chunks) {
+    for (const record of chunk) {
+      const isFull = records.length === BATCH_RECORDS_MAX || bytes + record.bytes > BATCH_BYTES_MAX;
+      if (isFull && records.length > 0) yield take(false);
+      if (record.gainsNewline)
+        say(
+          `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` adds a newline to it.`,
+        );
+      records.push(record.text);
+      bytes += record.bytes;
+    }
+    if (isLive && records.length > 0) yield take(false);
+  }
+  if (records.length > 0) yield take(true);
+}

@@ -1,0 +1,82 @@
+import { createReadStream, type Stats } from "node:fs";
+import { stat } from "node:fs/promises";
+import { PassThrough } from "node:stream";
+import { BATCH_BYTES_MAX } from "../../../core/log/limits.ts";
+import { Failure } from "../failure.ts";
+import { type InputFormat, type Outgoing, recordsOf } from "./records.ts";
+
+/** Something to append: a file, or a stream that can be read only once. */
+export interface Input {
+  readonly name: string;
+  readonly isFile: boolean;
+}
+
+const standardInput: Input = { name: "the input", isFile: false };
+
+/** The inputs at these paths. `-`, or no path at all, is the standard input. */
+export async function inputsOf(paths: readonly string[]): Promise<readonly Input[]> {
+  if (paths.length === 0) return [standardInput];
+  return Promise.all(
+    paths.map(async (name) => {
+      if (name === "-") return standardInput;
+      return { name, isFile: (await assertFile(name)).isFile() };
+    }),
+  );
+}
+
+/** Throws `Failure` if the path does not exist, or is a directory. */
+export async function assertFile(path: string): Promise<Stats> {
+  const found = await stat(path).catch(() => null);
+  if (found === null) throw new Failure(`There is no file ${path}.`);
+  if (found.isDirectory()) throw new Failure(`${path} is a directory: name its files.`);
+  return found;
+}
+
+/** Throws `Failure` if the input can be read only once, like a pipe. */
+export async function assertLasting(path: string): Promise<void> {
+  if (path !== "-" && (await assertFile(path)).isFile()) return;
+  throw new Failure("This reads its input more than once, so it needs a file: write the input to one first.");
+}
+
+/** The records of all inputs, in order. Throws a `Failure` that names the input, or the signal's reason. */
+export async function* recordsIn(
+  inputs: readonly Input[],
+  format: InputFormat,
+  signal?: AbortSignal,
+): AsyncGenerator<readonly Outgoing[]> {
+  for (const input of inputs) {
+    try {
+      yield* recordsOf(chunksOf(input, signal), format);
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw error instanceof Failure ? new Failure(`${input.name}: ${error.message}`) : error;
+    }
+  }
+}
+
+/** Counts the records of files. That also checks all of them before the first is sent. */
+export async function countRecords(files: readonly Input[], format: InputFormat): Promise<number> {
+  let count = 0;
+  for await (const records of recordsIn(files, format)) count += records.length;
+  return count;
+}
+
+/**
+ * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe, and that end can
+ * arrive before the signal. It must not look like the end of a complete input, which would close the log.
+ */
+const endDelayMs = 100;
+
+/** The bytes of an input. What a pipe brings while a batch is under way is gathered for the next batch. */
+function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
+  if (input.isFile) return createReadStream(input.name);
+  const gathering = new PassThrough({ highWaterMark: BATCH_BYTES_MAX });
+  const source = input === standardInput ? process.stdin : createReadStream(input.name);
+  source.on("error", (error: Error) => gathering.destroy(error));
+  signal?.addEventListener("abort", () => {
+    source.destroy();
+    gathering.destroy();
+  });
+  source.on("end", () => setTimeout(() => gathering.end(), endDelayMs));
+  return source.pipe(gathering, { end: false });
+}

@@ -1,0 +1,221 @@
+import { isUtf8 } from "node:buffer";
+import { RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
+import {
+  blanksEnd,
+  JSON_DEPTH_MAX,
+  none,
+  type ScannedObject,
+  scanRecord,
+  unscannable,
+  valueEnd,
+} from "../../../protocol/http/json-scanner.ts";
+import { Failure } from "../failure.ts";
+
+/** What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a whole file. */
+export const inputFormats = ["lines", "json", "records", "file"] as const;
+export type InputFormat = (typeof inputFormats)[number];
+
+/** `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and time. */
+export const importFormats = ["records", "kafka"] as const;
+export type ImportFormat = (typeof importFormats)[number];
+
+/** A record to send. */
+export interface Outgoing {
+  /** Its JSON, in the form of the API. */
+  readonly text: string;
+  /** Its size as the limits count it, with its headers. */
+  readonly bytes: number;
+  /** Its input had no newline, but it has no room for the header that says so. */
+  readonly gainsNewline?: boolean;
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+/** The header of a record whose input did not end with a newline. `read` adds no newline after such a record. */
+const lineEnd = { name: "line-end", none: "none" };
+const lineEndBytes = lineEnd.name.length + lineEnd.none.length;
+const newline = Buffer.from("\n");
+
+const asLines = " With --format lines each line is stored as it is.";
+
+/** The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has headers too. */
+export const writtenBytesMax = 8 * RECORD_BYTES_MAX;
+
+/** The records of an input, chunk by chunk. Throws `Failure` for input that can't be a record. */
+export async function* recordsOf(
+  chunks: AsyncIterable<Buffer>,
+  format: InputFormat,
+): AsyncGenerator<readonly Outgoing[]> {
+  if (format === "file") {
+    yield [bytesRecord({ bytes: await wholeOf(chunks), isTerminated: false })];
+    return;
+  }
+  const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
+  for await (const lines of linesOf(chunks, format === "records" ? writtenBytesMax : RECORD_BYTES_MAX))
+    yield (format === "lines" ? lines : jsonLines(lines)).map(encode);
+}
+
+/** The original bytes of a record, with its newline if it had one. `line` is the record in the form of the API. */
+export function bytesIn(line: string): Buffer {
+  const { headers, data, base64 } = JSON.parse(line) as {
+    readonly headers?: Headers;
+    readonly data?: string;
+    readonly base64?: string;
+  };
+  const bytes = base64 === undefined ? Buffer.from(data ?? jsonIn(line)) : Buffer.from(base64, "base64");
+  return headers?.[lineEnd.name] === lineEnd.none ? bytes : Buffer.concat([bytes, newline]);
+}
+
+/** A record of text if the bytes are valid UTF-8, or else of base64. */
+function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
+  const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
+  const size = bytes.length + lineEndBytes;
+  if (!isTerminated && size <= RECORD_BYTES_MAX)
+    return { text: JSON.stringify({ ...content, headers: { [lineEnd.name]: lineEnd.none } }), bytes: size };
+  return { text: JSON.stringify(content), bytes: bytes.length, gainsNewline: !isTerminated };
+}
+
+/** A record of a JSON value, which keeps its text. */
+function jsonRecord(line: Line): Outgoing {
+  parsed(line, asLines);
+  return { text: `{"json":${line.bytes}}`, bytes: line.bytes.length };
+}
+
+/** A copy of a record that `read --json` wrote. It gets a new place and a new time. */
+function sameRecord(line: Line): Outgoing {
+  const { data, base64, headers } = Object(parsedRecord(line, asLines)) as Readonly<Record<string, unknown>>;
+  const json = memberText(line, "json");
+  if (Number(json !== null) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
+    throw new Failure(
+      `Line ${line.number} is not a record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
+    );
+  if (typeof (data ?? base64 ?? "") !== "string")
+    throw new Failure(`Line ${line.number} is not a record: data and base64 are texts.`);
+  const rest = JSON.stringify({ data, base64, headers });
+  if (json === null) return { text: rest, bytes: line.bytes.length };
+  return {
+    text: `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`,
+    bytes: line.bytes.length,
+  };
+}
+
+/** The JSON value of a line. Throws `Failure`, which ends with `advice`. */
+function parsed({ bytes, number }: Line, advice: string): unknown {
+  if (!isUtf8(bytes)) throw new Failure(`Line ${number} is not UTF-8, as JSON must be.${advice}`);
+  let value: unknown;
+  try {
+    value = JSON.parse(String(bytes));
+  } catch (error) {
+    throw new Failure(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
+  }
+  // A record adds one level of nesting around its value.
+  if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === none)
+    throw new Failure(`Line ${number} ${unscannable}.${advice}`);
+  return value;
+}
+
+/** The JSON value of a line that is a record. Throws `Failure`, also for a repeated name, because one value would be lost. */
+export function parsedRecord(line: Line, advice = ""): unknown {
+  const value = parsed(line, advice);
+  scanned(line);
+  return value;
+}
+
+/** A member of a record as it is written, because a parsed number may lose digits. Null: there is no such member. */
+export function memberText(line: Line, name: string): string | null {
+  const value = scanned(line).member(name);
+  return value && Buffer.from(value).toString();
+}
+
+/** The value of `json` in a record that the server has sent. */
+function jsonIn(line: string): Uint8Array | string {
+  const record = scanRecord(Buffer.from(line));
+  if (typeof record === "string") throw new Failure(`A record ${record}.`);
+  return record.member("json") ?? "";
+}
+
+function scanned({ bytes, number }: Line): ScannedObject {
+  const record = scanRecord(bytes);
+  if (typeof record === "string") throw new Failure(`Line ${number} ${record}.`);
+  return record;
+}
+
+const byteOrderMark = Buffer.from("\ufeff");
+
+/** The lines that have JSON, without byte order marks (RFC 8259 §8.1). Files that `cat` has joined have several marks. */
+export function jsonLines(lines: readonly Line[]): readonly Line[] {
+  const { length } = byteOrderMark;
+  const unmarked = (line: Line): Line =>
+    byteOrderMark.equals(line.bytes.subarray(0, length))
+      ? { ...line, bytes: line.bytes.subarray(length) }
+      : line;
+  return lines.map(unmarked).filter((line) => !isBlank(line));
+}
+
+function isBlank({ bytes }: Line): boolean {
+  return bytes.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d);
+}
+
+async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of chunks) {
+    length += chunk.length;
+    if (length > RECORD_BYTES_MAX)
+      throw new Failure(
+        `It has more than ${RECORD_BYTES_MAX} bytes, too many for one record. With --format lines each line is a record.`,
+      );
+    parts.push(chunk);
+  }
+  return Buffer.concat(parts);
+}
+
+const lineFeed = 0x0a;
+
+/** One line of an input. */
+export interface Line {
+  /** Its bytes without the newline; a carriage return before it belongs to the line. */
+  readonly bytes: Buffer;
+  /** Counts from 1. */
+  readonly number: number;
+  /** False only for a last line without a newline. */
+  readonly isTerminated: boolean;
+}
+
+/**
+ * Splits bytes into lines, and gives the lines that each chunk completes. It needs memory only for a chunk and the longest line.
+ * Throws `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
+ */
+export async function* linesOf(
+  chunks: AsyncIterable<Buffer>,
+  bytesMax: number,
+): AsyncGenerator<readonly Line[]> {
+  let rest: Buffer[] = [];
+  let length = 0;
+  let number = 1;
+  const take = (part: Buffer): void => {
+    length += part.length;
+    if (length > bytesMax)
+      throw new Failure(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
+    rest.push(part);
+  };
+  const end = (isTerminated: boolean): Line => {
+    const line = { bytes: Buffer.concat(rest), number, isTerminated };
+    rest = [];
+    length = 0;
+    number += 1;
+    return line;
+  };
+  for await (const chunk of chunks) {
+    const lines: Line[] = [];
+    let start = 0;
+    for (let at = chunk.indexOf(lineFeed); at !== -1; at = chunk.indexOf(lineFeed, start)) {
+      take(chunk.subarray(start, at));
+      lines.push(end(true));
+      start = at + 1;
+    }
+    if (start < chunk.length) take(chunk.subarray(start));
+    yield lines;
+  }
+  if (length > 0) yield [end(false)];
+}

@@ -1,0 +1,83 @@
+import { once } from "node:events";
+import { createWriteStream } from "node:fs";
+import { realpath, rename, rm, stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { visible, visibleLines } from "../../../client/wording/text.ts";
+import { Failure } from "../failure.ts";
+import { styled } from "../output.ts";
+import { bytesIn } from "./records.ts";
+
+/** Writes to a file, or to the standard output. A file is created or replaced only when all chunks are written. */
+export async function writeOut(
+  chunks: AsyncIterable<string | Buffer>,
+  path: string | undefined,
+): Promise<void> {
+  if (path !== undefined) await assertDirectoryOf(path);
+  const source = Readable.from(chunks, { objectMode: true });
+  // If nothing can be read, nothing is written.
+  await once(source, "readable");
+  if (path === undefined) await pipeline(source, process.stdout, { end: false });
+  else if (await isSpecial(path)) await pipeline(source, createWriteStream(path));
+  else await replace(await realpath(path).catch(() => path), source);
+}
+
+/** Whether a path is a pipe, a device or the like, which no new file may replace. */
+async function isSpecial(path: string): Promise<boolean> {
+  const found = await stat(path).catch(() => null);
+  return found !== null && !found.isFile();
+}
+
+async function replace(path: string, source: Readable): Promise<void> {
+  const partial = `${path}.partial`;
+  // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted run is removed first.
+  const mode = (await stat(path).catch(() => null))?.mode;
+  await rm(partial, { force: true });
+  try {
+    await pipeline(source, createWriteStream(partial, { flush: true, mode }));
+    await rename(partial, path);
+  } catch (error) {
+    await rm(partial, { force: true });
+    throw error;
+  }
+}
+
+/** How records are shown: their bytes as they were appended, with their place and time, or as JSON. */
+export const outputFormats = ["text", "full", "json"] as const;
+export type OutputFormat = (typeof outputFormats)[number];
+
+/** The output for records that come as lines of NDJSON. Control characters are made visible only on a terminal. */
+export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
+  if (format === "full") return Buffer.concat(lines.flatMap((line) => withPlace(line, isOnTerminal)));
+  const bytes = Buffer.concat(
+    lines.map((line) => (format === "json" ? Buffer.from(`${line}\n`) : bytesIn(line))),
+  );
+  return isOnTerminal ? Buffer.from(visibleLines(String(bytes))) : bytes;
+}
+
+function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
+  const {
+    before,
+    seq = `snapshot before ${before}`,
+    timestamp,
+    headers = {},
+  } = JSON.parse(line) as {
+    readonly before?: number;
+    readonly seq?: number;
+    readonly timestamp: number;
+    readonly headers?: Readonly<Record<string, string>>;
+  };
+  const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
+  const place = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
+  const bytes = shown([line], "text", isOnTerminal);
+  const end = bytes.at(-1) === 0x0a ? "" : "\n";
+  return [Buffer.from(`${place}  `), bytes, Buffer.from(end)];
+}
+
+/** Throws `Failure` if a new file can't be at `path`, because its directory is missing. */
+export async function assertDirectoryOf(path: string): Promise<void> {
+  const directory = dirname(path);
+  const found = await stat(directory).catch(() => null);
+  if (!found?.isDirectory()) throw new Failure(`There is no directory ${directory}.`);
+}

@@ -1,0 +1,166 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { fstatSync } from "node:fs";
+import { createInterface } from "node:readline/promises";
+import { styleText } from "node:util";
+import { Presets, SingleBar } from "cli-progress";
+import Table from "cli-table3";
+import { visible, visibleLines } from "../../client/wording/text.ts";
+import { globalOptions } from "./command.ts";
+import { exitCodes, Failure } from "./failure.ts";
+
+/** Tells the user something that is not the answer: on standard error, so that programs never read it. Null says nothing. */
+export function say(message: string | null): void {
+  if (message !== null) process.stderr.write(`${visibleLines(message)}\n`);
+}
+
+/** Writes a part of the answer, and waits while its reader is slower. */
+export async function write(chunk: string | Uint8Array): Promise<void> {
+  if (!process.stdout.write(chunk)) await once(process.stdout, "drain");
+}
+
+/**
+ * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices a closed pipe only when
+ * it writes. So this starts GNU `tail` on the same pipe, because `tail` notices without writing. Without GNU `tail`, the next
+ * record ends the program.
+ */
+export function endWithReader(): void {
+  if (!fstatSync(process.stdout.fd).isFIFO()) return;
+  const args = ["-f", `--pid=${process.pid}`, "/dev/null"];
+  const watcher = spawn("tail", args, { stdio: ["ignore", "inherit", "ignore"] });
+  watcher.on("error", () => undefined);
+  watcher.on("exit", (_, signal) => signal === "SIGPIPE" && process.exit(exitCodes.done));
+  watcher.unref();
+  process.on("exit", () => watcher.kill());
+}
+
+/**
+ * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
+ * formats it. Strangers may have written the strings in the value, so they pass through `visible` before `text` gets them.
+ */
+export async function answer<T>(value: T, text: (value: T) => string): Promise<void> {
+  const lines = globalOptions.json
+    ? [value].flat().map((one) => visible(JSON.stringify(one)))
+    : [
+        text(
+          JSON.parse(JSON.stringify(value), (_, part) => (typeof part === "string" ? visible(part) : part)),
+        ),
+      ];
+  await write(lines.map((line) => `${line}\n`).join(""));
+}
+
+type Style = Parameters<typeof styleText>[0];
+
+/** A text in colour, if the output is a terminal and NO_COLOR is not set. */
+export function styled(style: Style, text: string): string {
+  return styleText(style, text, { stream: process.stdout });
+}
+
+const noLines = Object.fromEntries(
+  ["top", "bottom", "left", "right", "mid"].flatMap((place) =>
+    ["", "-mid", "-left", "-right"].map((end) => [`${place}${end}`, ""]),
+  ),
+);
+
+/** Columns under their names. */
+export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
+  const lines = new Table({
+    head: head.map((name) => styled("bold", name)),
+    chars: { ...noLines, middle: "  " },
+    style: { head: [], border: [], "padding-left": 0, "padding-right": 0 },
+  });
+  lines.push(...rows.map((row) => [...row]));
+  return lines.toString().replaceAll(/ +$/gm, "");
+}
+
+/** Names and values, one a line. A name without a value is left out. */
+export function pairs(facts: Readonly<Record<string, string | number | false | null>>): string {
+  const rows = Object.entries(facts).flatMap(([name, value]) =>
+    value ? [[styled("bold", name), value]] : [],
+  );
+  return table([], rows);
+}
+
+/**
+ * Calls `handler` at the first SIGINT and at the first SIGTERM, in place of ending the program. Returns a function that undoes
+ * this.
+ */
+export function onInterrupt(handler: () => void): () => void {
+  process.once("SIGINT", handler).once("SIGTERM", handler);
+  return () => process.off("SIGINT", handler).off("SIGTERM", handler);
+}
+
+/** Runs work that can be continued later. If an interruption ends the program meanwhile, it tells the user how. */
+export function resumable<T>(
+  body: () => Promise<T>,
+  how = "Run the same command again to go on.",
+): Promise<T> {
+  const release = onInterrupt(() => {
+    // The cursor is still in the line of the progress bar.
+    if (process.stderr.isTTY) say("");
+    say(`Interrupted. ${how}`);
+    process.exit(exitCodes.interrupted);
+  });
+  return body().finally(release);
+}
+
+/** Tells that `done` of `total` things are done. */
+export type Progress = (done: number, total: number) => void;
+
+const plainLineMs = 5_000;
+
+/** Shows on standard error how far `body` is: a bar on a terminal, otherwise a line now and then. */
+export function withProgress<T>(
+  verb: string,
+  body: (progress: Progress) => Promise<T>,
+  unit = "records",
+): Promise<T> {
+  const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
+  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
+  const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
+  const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
+  const draw: Progress = (done, total) => {
+    if (!bar.isActive) bar.start(total, done);
+    bar.setTotal(total);
+    bar.update(done);
+  };
+  let shownAt = performance.now();
+  const tell: Progress = (done, total) => {
+    if (performance.now() - shownAt < plainLineMs) return;
+    shownAt = performance.now();
+    say(`${verb} ${done}/${total} ${unit}`);
+  };
+  return body(process.stderr.isTTY ? draw : tell).finally(() => bar.stop());
+}
+
+/** A word of a command line that can be copied into a shell. */
+export function quoted(word: string): string {
+  return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/** Says what will happen, and asks. Throws `Failure` if the answer is no, or nobody is there to ask. */
+export async function confirm(warning: string, yes: true | undefined): Promise<void> {
+  if (yes === true) return;
+  if (!process.stdin.isTTY) throw new Failure(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
+  const said = await ask(`${warning} Go on? (y/N) `);
+  if (!/^y(es)?$/i.test(said)) throw new Failure("Nothing was done.");
+}
+
+/** Asks for the name of the cluster, unless it is `given`. Throws `Failure` if the name is wrong. */
+export async function confirmByName(name: string, given: string | undefined): Promise<void> {
+  if (given === undefined && !process.stdin.isTTY)
+    throw new Failure(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
+  if ((given ?? (await ask("Type the name of the cluster to go on: "))) !== name)
+    throw new Failure(`Nothing was done: that is not the name of the cluster, ${name}.`);
+}
+
+/** One line from the terminal. */
+async function ask(question: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  terminal.on("SIGINT", () => process.exit(exitCodes.interrupted));
+  try {
+    return (await terminal.question(question)).trim();
+  } finally {
+    terminal.close();
+  }
+}

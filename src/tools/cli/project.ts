@@ -1,0 +1,84 @@
+import { execSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { readJson } from "../local/data-lock.ts";
+import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
+
+const ROOT = resolve(fileURLToPath(new URL("../../..", import.meta.url)));
+const TEMPLATE = join(ROOT, "templates/project");
+
+/** Writes a project, ready to deploy, into a directory. Throws, and writes nothing, if one of its files exists. */
+export function makeProject(directory: string): void {
+  const { version, devDependencies } = manifest();
+  const isPacked = !isFromRegistry();
+  const values = {
+    ...devDependencies,
+    hono: honoRanges().newest,
+    name: workerName(directory),
+    timberline: isPacked ? `file:timberline-${version}.tgz` : `^${version}`,
+    compatibilityDate,
+  };
+  const files = readdirSync(TEMPLATE).map((name) => ({
+    // npm leaves a .gitignore out of a package, so the template calls it _gitignore.
+    path: join(directory, name.replace(/^_/, ".")),
+    text: filled(readFileSync(join(TEMPLATE, name), "utf8"), values),
+  }));
+  const existing = files.filter(({ path }) => existsSync(path)).map(({ path }) => path);
+  if (existing.length > 0)
+    throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}`);
+  mkdirSync(directory, { recursive: true });
+  for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
+  if (isPacked) pack(directory);
+}
+
+/** The command with which a project runs a Worker of its own that contains the cluster; null: it has none. */
+export function ownDevCommand(directory: string): string | null {
+  const hasNodes = ["toml", "json", "jsonc"]
+    .map((ending) => join(directory, `wrangler.${ending}`))
+    .some((file) => existsSync(file) && readFileSync(file, "utf8").includes("TimberlineNode"));
+  if (!hasNodes) return null;
+  const { scripts = {} } =
+    readJson<{ scripts?: Record<string, string> }>(join(directory, "package.json")) ?? {};
+  const name = Object.keys(scripts).find((one) => scripts[one]?.includes("wrangler dev"));
+  if (name === undefined) return null;
+  return name === "start" ? "npm start" : `npm run ${name}`;
+}
+
+/** Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string. */
+function filled(text: string, values: Readonly<Record<string, string>>): string {
+  return Object.entries(values).reduce(
+    (done, [name, value]) => done.replaceAll(`{{${name}}}`, () => JSON.stringify(value).slice(1, -1)),
+    text,
+  );
+}
+
+/** The directory's name, changed into a name that Cloudflare allows for a Worker. */
+function workerName(directory: string): string {
+  const words = basename(resolve(directory))
+    .toLowerCase()
+    .match(/[a-z0-9]+/g) ?? ["timberline"];
+  return words.join("-").slice(0, 54);
+}
+
+/**
+ * Packs this package into the project's directory. This is needed if it did not come from a registry. A link to the package's
+ * folder would use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built,
+ * because programs may be using the current build.
+ */
+function pack(directory: string): void {
+  const env = { ...process.env, npm_config_pack_destination: resolve(directory) };
+  execSync("npm pack --ignore-scripts --silent", { cwd: ROOT, env, stdio: ["ignore", "ignore", "inherit"] });
+}
+
+function isFromRegistry(): boolean {
+  const modules = dirname(ROOT);
+  if (basename(modules) !== "node_modules") return false;
+  try {
+    const { packages } = JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8"));
+    return !packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");
+  } catch {
+    // Only npm writes this file.
+    return true;
+  }
+}

@@ -1,0 +1,124 @@
+import { isDeepStrictEqual } from "node:util";
+import { pause } from "../../../client/pause.ts";
+import { span } from "../../../client/wording/text.ts";
+import { trialObjects } from "../../rehearsal/protocol.ts";
+import type { Work } from "../cost.ts";
+
+/** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */
+const notFoundCodes = [10_007, 10_090];
+const requestTimeoutMs = 30_000;
+const namespacesOfPage = 1_000;
+
+/**
+ * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when they are complete.
+ */
+const settledMs = 75_000;
+const analyticsPatienceMs = 450_000;
+
+interface Answer<T> {
+  readonly result?: T;
+  readonly data?: T;
+  readonly errors?: readonly { readonly code?: number; readonly message: string }[] | null;
+}
+
+interface Namespace {
+  readonly id: string;
+  readonly script: string;
+  readonly class: string;
+}
+
+type Sums = readonly { readonly sum: Readonly<Record<string, number>> }[];
+
+interface Analytics {
+  readonly viewer: { readonly accounts: readonly { readonly invocations: Sums; readonly periodic: Sums }[] };
+}
+
+/** Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the sources. */
+export class Account {
+  readonly #id: string;
+  readonly #headers: Readonly<Record<string, string>>;
+
+  constructor(id: string, headers: Readonly<Record<string, string>>) {
+    this.#id = id;
+    this.#headers = headers;
+  }
+
+  /** The account's name below `workers.dev`; null if it has none. */
+  async subdomain(): Promise<string | null> {
+    return (await this.#get<{ readonly subdomain: string }>("subdomain"))?.subdomain ?? null;
+  }
+
+  /** Whether the account has this Worker. Throws unless the answer is certain. */
+  async hasWorker(name: string): Promise<boolean> {
+    return (await this.#get(`services/${name}`)) !== null;
+  }
+
+  /** The billed work of a Worker's nodes in the last 24 hours. Waits until the analytics show at least `requests`. */
+  async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
+    const namespace = await this.#nodesOf(worker);
+    let before: Work | null = null;
+    for (let waitedMs = 0; ; waitedMs += settledMs) {
+      const work = await this.#counted(worker, namespace);
+      // Each of these requests has written a row.
+      if (Math.min(work.requests, work.rows) >= requests && isDeepStrictEqual(work, before)) return work;
+      if (waitedMs >= analyticsPatienceMs)
+        throw new Error(`The analytics were not complete after ${span(waitedMs)}.`);
+      before = work;
+      await pause(settledMs, signal);
+    }
+  }
+
+  async #nodesOf(worker: string): Promise<string> {
+    for (let page = 1; ; page += 1) {
+      const path = `durable_objects/namespaces?per_page=${namespacesOfPage}&page=${page}`;
+      const listed = (await this.#get<readonly Namespace[]>(path)) ?? [];
+      const found = listed.find((one) => one.script === worker && one.class === trialObjects.NODES);
+      if (found !== undefined) return found.id;
+      if (listed.length < namespacesOfPage)
+        throw new Error("Cloudflare does not list the objects of the Worker.");
+    }
+  }
+
+  async #counted(worker: string, namespace: string): Promise<Work> {
+    const since = `datetime_geq: "${new Date(Date.now() - 86_400_000).toISOString()}"`;
+    const query = `{ viewer { accounts(filter: { accountTag: "${this.#id}" }) {
+      invocations: durableObjectsInvocationsAdaptiveGroups(limit: 1000, filter: { scriptName: "${worker}", ${since} }) {
+        sum { requests }
+      }
+      periodic: durableObjectsPeriodicGroups(limit: 1000, filter: { namespaceId: "${namespace}", ${since} }) {
+        sum { rowsWritten activeTime }
+      }
+    } } }`;
+    const answer = await this.#ask<Analytics>("graphql", { method: "POST", body: JSON.stringify({ query }) });
+    const { invocations = [], periodic = [] } = answer?.viewer.accounts[0] ?? {};
+    const total = (groups: Sums, field: string): number =>
+      groups.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
+    return {
+      requests: total(invocations, "requests"),
+      rows: total(periodic, "rowsWritten"),
+      activeS: total(periodic, "activeTime") / 1e6,
+    };
+  }
+
+  #get<T>(path: string): Promise<T | null> {
+    return this.#ask(`accounts/${this.#id}/workers/${path}`, {});
+  }
+
+  /** The result of a call; null if Cloudflare says that the thing does not exist. */
+  async #ask<T>(path: string, init: RequestInit): Promise<T | null> {
+    // Wrangler reads the same variable.
+    const base = process.env.CLOUDFLARE_API_BASE_URL ?? "https://api.cloudflare.com/client/v4";
+    const headers = { ...this.#headers, "Content-Type": "application/json" };
+    const response = await fetch(`${base}/${path}`, {
+      ...init,
+      headers,
+      signal: AbortSignal.timeout(requestTimeoutMs),
+    });
+    const { result, data, errors } = (await response.json().catch(() => ({}))) as Answer<T>;
+    const [error] = errors ?? [];
+    if (notFoundCodes.includes(error?.code ?? 0)) return null;
+    const value = result ?? data;
+    if (response.ok && error === undefined && value) return value;
+    throw new Error(`Cloudflare's API answered: ${error?.message ?? response.status}`);
+  }
+}

@@ -1,0 +1,30 @@
+import { pause } from "../../../client/pause.ts";
+import { span } from "../../../client/wording/text.ts";
+import { checked, type Finding, type Trial } from "./stage.ts";
+
+/** A little more than the two seconds that a cached read may be old, ms. */
+const staleMs = 2_500;
+/** A slow append outlasts the cached page, so one miss proves nothing. */
+const attemptsMax = 5;
+
+/** Checks that the cache keeps a page, and not for too long. A read that lacks an acknowledged record came from the cache. */
+export async function cache({ client, signal }: Trial): Promise<readonly Finding[]> {
+  const log = client.log("cache");
+  await log.create({}, { signal });
+  const cachedTail = async () => (await log.page({ consistency: "cached", signal })).tail;
+  for (let tail = 1; tail <= attemptsMax; tail += 1) {
+    await cachedTail();
+    await log.append({ data: "x" }, { signal });
+    if ((await cachedTail()) === tail) continue;
+    await pause(staleMs, signal);
+    const isFresh = (await cachedTail()) === tail;
+    return [
+      checked(
+        "cache",
+        isFresh,
+        `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(staleMs)} later`,
+      ),
+    ];
+  }
+  return [checked("cache", false, `kept none of ${attemptsMax} pages`)];
+}

@@ -1,0 +1,189 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { randomId } from "../../../client/appending.ts";
+import { backoffMs, pause, within } from "../../../client/pause.ts";
+import { compatibilityDate } from "../../local/manifest.ts";
+import { bearer } from "../../local/requests.ts";
+import { trialObjects } from "../../rehearsal/protocol.ts";
+import type { Work } from "../cost.ts";
+import { describeError, Failure } from "../failure.ts";
+import { say } from "../output.ts";
+import { Account } from "./account.ts";
+import { findTool, howToInstall, runTool, type Secrets, type Stage, type TrialWorker } from "./stage.ts";
+
+const wranglerTimeoutMs = 300_000;
+const removalAttempts = 3;
+
+/** The variables that would make wrangler deploy under another name. */
+const renaming = /^(WRANGLER_CI_|CLOUDFLARE_ENV$)/i;
+
+interface Login {
+  readonly id: string;
+  readonly name: string;
+}
+
+/** The trial Worker in an account, under a name that no other Worker has. The user can't choose that name. */
+export class CloudflareStage implements Stage {
+  readonly title = "At Cloudflare";
+  readonly name = `timberline-rehearsal-${randomId()}`;
+  readonly #directory: string;
+  readonly #secrets: Secrets;
+  #accountId = "";
+  #mayExist = false;
+
+  constructor(directory: string, secrets: Secrets) {
+    this.#directory = directory;
+    this.#secrets = secrets;
+  }
+
+  /** Finds the account, and returns its name. It changes nothing. */
+  async logIn(): Promise<string> {
+    await this.#write("wrangler.json", { name: this.name });
+    const { accounts, email } = JSON.parse(await this.#wrangler("whoami", "--json")) as {
+      readonly accounts: readonly Login[];
+      readonly email?: string;
+    };
+    const wanted = process.env.CLOUDFLARE_ACCOUNT_ID;
+    const [account, other] = accounts.filter(({ id }) => !wanted || id === wanted);
+    if (account === undefined || other !== undefined) {
+      const all = accounts.map(({ id, name }) => `${id} (${name})`).join(", ");
+      throw new Failure(`Set CLOUDFLARE_ACCOUNT_ID to one of your accounts: ${all}.`);
+    }
+    if (email) this.#secrets.keep(email);
+    this.#accountId = this.#secrets.keep(account.id);
+    return account.name;
+  }
+
+  async open({ script, vars, token }: TrialWorker, signal: AbortSignal): Promise<string> {
+    const account = await this.#account();
+    const subdomain = await account.subdomain();
+    // Wrangler might register a subdomain, which would stay after the rehearsal.
+    if (subdomain === null)
+      throw new Error("The account has no workers.dev subdomain. Choose one in Cloudflare's dashboard.");
+    this.#secrets.keep(`${subdomain}.workers.dev`);
+    if (await account.hasWorker(this.name)) throw new Error(`A Worker ${this.name} exists already.`);
+    await writeFile(join(this.#directory, "worker.js"), script);
+    await this.#write("wrangler.json", {
+      ...trialConfig,
+      name: this.name,
+      account_id: this.#accountId,
+      vars,
+    });
+    await this.#write("secrets.json", { ADMIN_TOKEN: token });
+    signal.throwIfAborted();
+    say(`If this program is killed, remove the Worker yourself: ${this.#removal()}`);
+    // Even a failed deployment may have uploaded the Worker.
+    this.#mayExist = true;
+    await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
+    const lines = (await readFile(this.#outputFile(), "utf8")).trim().split("\n");
+    const url = lines.map((line) => JSON.parse(line)).find(({ type }) => type === "deploy")?.targets?.[0];
+    if (typeof url !== "string") throw new Error("Wrangler named no address of the Worker.");
+    return url;
+  }
+
+  async billed(requests: number, signal: AbortSignal): Promise<Work> {
+    return within((await this.#account()).billed(this.name, requests, signal), signal);
+  }
+
+  async close(): Promise<void> {
+    for (let attempt = 1; this.#mayExist; attempt += 1) {
+      try {
+        // Without `--force` wrangler asks for confirmation. The objects and their storage are deleted with the Worker.
+        await this.#wrangler("delete", "--name", this.name, "--force");
+        this.#mayExist = false;
+      } catch (error) {
+        this.#mayExist = await this.#account()
+          .then((account) => account.hasWorker(this.name))
+          .catch(() => true);
+        if (this.#mayExist && attempt === removalAttempts)
+          throw new Error(
+            `The Worker may still exist. Remove it: \`${this.#removal()}\`. ${describeError(error)}`,
+          );
+        await pause(backoffMs(attempt + 2));
+      }
+    }
+  }
+
+  #removal(): string {
+    return `npx wrangler delete --name ${this.name}`;
+  }
+
+  /** The account with a fresh token. The token of a login expires, so each use asks wrangler again. */
+  async #account(): Promise<Account> {
+    const printed = await this.#wrangler("auth", "token", "--json");
+    const { token, key, email } = credentialsIn(printed);
+    const secret = this.#secrets.keep(token ?? key);
+    return new Account(
+      this.#accountId,
+      token ? bearer(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email },
+    );
+  }
+
+  /**
+   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not end wrangler: an
+   * upload that is cut off could arrive after the removal.
+   */
+  async #wrangler(...args: readonly string[]): Promise<string> {
+    const tool = findTool("wrangler");
+    if (tool === null) throw new Failure(`A rehearsal needs wrangler: ${howToInstall("wrangler")}`);
+    const env = {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !renaming.test(name))),
+      WRANGLER_OUTPUT_FILE_PATH: this.#outputFile(),
+      // Wrangler's log has all that it prints, also the account's token.
+      WRANGLER_LOG_PATH: join(this.#directory, "wrangler.log"),
+      WRANGLER_LOG: "log",
+    };
+    const options = {
+      cwd: this.#directory,
+      env,
+      detached: true,
+      signal: AbortSignal.timeout(wranglerTimeoutMs),
+    };
+    const { isOk, stdout, stderr } = await runTool(tool, [...args, "--config", "wrangler.json"], options);
+    if (isOk) return stdout;
+    const advice = args[0] === "whoami" ? "Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN. " : "";
+    throw new Failure(`wrangler ${args[0]} failed. ${advice}${stderr}`.trim());
+  }
+
+  #outputFile(): string {
+    return join(this.#directory, "output.ndjson");
+  }
+
+  #write(name: string, json: object): Promise<void> {
+    return writeFile(join(this.#directory, name), JSON.stringify(json), { mode: 0o600 });
+  }
+}
+
+/** Parses wrangler's credentials. The error of `JSON.parse` is hidden, because it would quote the token. */
+function credentialsIn(printed: string): {
+  readonly token?: string;
+  readonly key: string;
+  readonly email: string;
+} {
+  try {
+    return JSON.parse(printed);
+  } catch {
+    throw new Error("`wrangler auth token --json` did not print JSON.");
+  }
+}
+
+/** The settings of a new project, but without the Worker's log, which would remain after the Worker is removed. */
+const trialConfig = {
+  main: "worker.js",
+  compatibility_date: compatibilityDate,
+  compatibility_flags: ["enable_request_signal", "global_fetch_strictly_public", "no_web_socket_compression"],
+  minify: true,
+  workers_dev: true,
+  preview_urls: false,
+  observability: { enabled: false },
+  durable_objects: {
+    code_update_strategy: { mode: "deferred", max_delay: 30 },
+    bindings: Object.entries(trialObjects).map(([name, className]) => ({ name, class_name: className })),
+  },
+  exports: {
+    ...Object.fromEntries(
+      Object.values(trialObjects).map((name) => [name, { type: "durable-object", storage: "sqlite" }]),
+    ),
+    TimberlineCache: { type: "worker", cache: { enabled: true } },
+  },
+};

@@ -1,0 +1,65 @@
+import { pause } from "../../../client/pause.ts";
+import { rounded } from "../../../client/wording/text.ts";
+import { type Outage, timed } from "../../rehearsal/protocol.ts";
+import { type Finding, measured, notRun, type Trial } from "./stage.ts";
+import { fallsAsleep, leaderOf, pollMs, probe, statusOf } from "./timings.ts";
+
+/** How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without events. */
+const outageMs = 5_000;
+
+/** Each with the longest pause that it should cause. */
+const outages = [
+  { what: "calls to the leader fail", hitsLeader: true, fault: "fail", isAwake: true, goalMs: 1_000 },
+  { what: "the leader hangs", hitsLeader: true, fault: "hang", isAwake: true, goalMs: 2_000 },
+  { what: "the leader hangs, asleep", hitsLeader: true, fault: "hang", isAwake: false, goalMs: 2_000 },
+  { what: "a follower fails", hitsLeader: false, fault: "fail", isAwake: true, goalMs: 1_000 },
+  { what: "a follower hangs", hitsLeader: false, fault: "hang", isAwake: true, goalMs: 1_000 },
+] as const;
+
+/** Lets one node after the other play an outage, while the probe in its region makes requests. */
+export async function pauses(trial: Trial): Promise<readonly Finding[]> {
+  const forMs = Math.min(outageMs, trial.time);
+  const findings: Finding[] = [];
+  for (const { what, hitsLeader, fault, isAwake, goalMs } of outages) {
+    if (!isAwake && !(await fallsAsleep(trial))) throw new Error("The cluster does not fall asleep.");
+    const leader = await leaderOf(trial);
+    const { members } = await statusOf(trial);
+    const { id: node, region } = members.find(({ id }) => !hitsLeader && id !== leader.id) ?? leader;
+    const outage: Outage = { node, fault, forMs, isAwake };
+    const tookMs = await probe(trial, { region, act: outage });
+    const took = tookMs < forMs ? `${rounded(tookMs)} ms` : `the whole outage of ${rounded(forMs)} ms`;
+    findings.push(measured(`pause: ${what}`, `${took}, from ${region}; the goal is ${rounded(goalMs)} ms`));
+    await pause(Math.max(0, forMs - tookMs), trial.signal);
+  }
+  return [
+    ...findings,
+    notRun(
+      "pause: a whole region",
+      "no account can cause that. Nor are these measured: open sockets and long polls, plain appends, consumers, backups, sixteen shards, a new isolate",
+    ),
+  ];
+}
+
+/** Splits the shard while this machine appends to a log in each half of the slots. */
+export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
+  const { client, signal } = trial;
+  const append = (log: string) => timed(() => client.log(log).append({ data: "x" }, { signal }));
+  await Promise.all([append("moved"), append("kept")]);
+  const usualMs = await append("kept");
+  let isSplit = false;
+  const longest = async (log: string): Promise<string> => {
+    let longestMs = 0;
+    for (; !isSplit; await pause(pollMs / 5, signal)) longestMs = Math.max(longestMs, await append(log));
+    return `${rounded(longestMs)} ms`;
+  };
+  const split = async (): Promise<void> => {
+    await client.cluster().split({ signal });
+    while (!isSplit) {
+      await pause(pollMs, signal);
+      isSplit = (await statusOf(trial)).groups?.every((one) => one.leader !== null && !one.split) ?? false;
+    }
+  };
+  const [moved, kept] = await Promise.all([longest("moved"), longest("kept"), split()]);
+  const result = `a log that moves ${moved} (the goal is 1,500 ms), another ${kept}; before it ${rounded(usualMs)} ms`;
+  return [measured("pause: a split", result)];
+}

@@ -1,0 +1,129 @@
+import { randomBytes } from "node:crypto";
+import { pause } from "../../../client/pause.ts";
+import { Timberline } from "../../../client/timberline.ts";
+import { span } from "../../../client/wording/text.ts";
+import { trialScript } from "../../local/worker-script.ts";
+import { probedLog } from "../../rehearsal/protocol.ts";
+import { sentenceOf } from "../failure.ts";
+import { say } from "../output.ts";
+import { cache } from "./cache.ts";
+import { pauses, splitPause } from "./pauses.ts";
+import { checked, type Finding, notRun, type Plan, type Secrets, type Stage, type Trial } from "./stage.ts";
+import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
+import { publicSuite } from "./suite.ts";
+import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
+
+/** How long a new address at workers.dev may take to reach its Worker, ms. */
+const readyPatienceMs = 180_000;
+const readyPollMs = 1_000;
+/** A step counts as stuck if it takes this much longer than the steady load, ms. */
+const stepPatienceMs = 1_200_000;
+
+interface Setting {
+  readonly stage: Stage;
+  /** For temporary files. */
+  readonly directory: string;
+  readonly secrets: Secrets;
+  readonly signal: AbortSignal;
+}
+
+type Step = (trial: Trial) => Promise<readonly Finding[]>;
+
+/** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
+export async function rehearse(plan: Plan, setting: Setting): Promise<readonly Finding[]> {
+  const { stage, secrets, signal } = setting;
+  const findings: Finding[] = [];
+  try {
+    say("Starting the trial cluster.");
+    const beganAt = performance.now();
+    const trial = await start(plan, setting);
+    findings.push(
+      checked("start", true, `${plan.regions.join(", ")} served after ${span(performance.now() - beganAt)}`),
+    );
+    for (const [what, step] of Object.entries(stepsOf(setting)))
+      findings.push(...(await take(what, step, trial)));
+  } catch (error) {
+    findings.push(ended("start", error, signal));
+  }
+  try {
+    say("Removing the trial cluster.");
+    await stage.close();
+    findings.push(checked("removal", true, "nothing is left"));
+  } catch (error) {
+    findings.push(checked("removal", false, sentenceOf(error)));
+  }
+  return findings.map((one) => ({ ...one, result: secrets.hide(one.result).replaceAll(/\s+/g, " ") }));
+}
+
+/**
+ * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest step is last,
+ * because it may use up a free plan.
+ */
+function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> {
+  return {
+    "writers and tails": steadyLoad,
+    billed: (trial) => bill(trial, stage),
+    "round trips": roundTrips,
+    latency: latencies,
+    cache,
+    "wake from sleep": wake,
+    "new leader after a reset": failover,
+    pauses,
+    "pause: a split": splitPause,
+    "public suite": (trial) => publicSuite(trial, directory),
+    "appends a second": throughput,
+  };
+}
+
+async function start(plan: Plan, { stage, secrets, signal }: Setting): Promise<Trial> {
+  const token = secrets.keep(randomBytes(32).toString("hex"));
+  const url = await stage.open(
+    { script: await trialScript(), vars: { REGIONS: plan.regions.join(",") }, token },
+    signal,
+  );
+  const client = new Timberline({ url, token });
+  const deadline = performance.now() + readyPatienceMs;
+  for (;;) {
+    try {
+      await client.log(probedLog).create({}, { signal });
+      return { ...plan, url, token, client, signal };
+    } catch (error) {
+      if (performance.now() > deadline) throw error;
+      await pause(readyPollMs, signal);
+    }
+  }
+}
+
+/** Runs one step. Everything that the step has begun ends with it. */
+async function take(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
+  const over = new AbortController();
+  const limitMs = trial.time + stepPatienceMs;
+  const timer = setTimeout(() => over.abort(new Error(`No end after ${span(limitMs)}.`)), limitMs);
+  const signal = AbortSignal.any([trial.signal, over.signal]);
+  try {
+    signal.throwIfAborted();
+    say(`Step: ${what}.`);
+    return await step({ ...trial, signal });
+  } catch (error) {
+    return [ended(what, error, trial.signal)];
+  } finally {
+    clearTimeout(timer);
+    over.abort();
+  }
+}
+
+function ended(what: string, error: unknown, interrupt: AbortSignal): Finding {
+  return interrupt.aborted ? notRun(what, "interrupted") : checked(what, false, sentenceOf(error));
+}
+
+async function bill(trial: Trial, stage: Stage): Promise<readonly Finding[]> {
+  const { members } = await statusOf(trial);
+  const model = steadyWork(trial, Math.max(1, ...members.map(({ roundTripMs = 0 }) => roundTripMs)));
+  try {
+    return billFindings(await stage.billed(steadyAppends(trial), trial.signal), model);
+  } catch (error) {
+    trial.signal.throwIfAborted();
+    // The cluster is not at fault if a login may not read the analytics.
+    return [notRun("billed", sentenceOf(error))];
+  }
+}

@@ -1,0 +1,142 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { rounded, span } from "../../../client/wording/text.ts";
+import { compatibilityDate } from "../../local/manifest.ts";
+import { Platform } from "../../local/requests.ts";
+import { type Runtime, startRuntime } from "../../local/runtime.ts";
+import { trialObjects } from "../../rehearsal/protocol.ts";
+import { freeDay } from "../../strict/rules.ts";
+import { fullPriceOf, prices, rowsOfEntry, type Work } from "../cost.ts";
+import { exitCodes } from "../failure.ts";
+import { answer, confirm, say, table } from "../output.ts";
+import { CloudflareStage } from "./cloudflare-stage.ts";
+import { rehearse } from "./rehearsal.ts";
+import { type Finding, type Plan, reportText, Secrets, type Stage, type TrialWorker } from "./stage.ts";
+import { steadyWork } from "./steady-load.ts";
+import { findSuite, suiteAdvice } from "./suite.ts";
+import { throughputAppends } from "./timings.ts";
+
+export interface RehearseOptions extends Plan {
+  readonly yes?: true;
+  readonly local?: true;
+  readonly output?: string;
+}
+
+/** A rehearsal as the user sees it: the question, the table, the file and the exit code. */
+export async function runRehearsal(options: RehearseOptions): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-rehearsal-"));
+  process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
+  // Once there is something to remove, an interruption only aborts this. So does a second one: `npx` passes Ctrl-C on again.
+  let stop: AbortController | null = null;
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"])
+    process.on(name, () => {
+      if (stop === null) process.exit(exitCodes.interrupted);
+      say("Interrupted. Please wait until the trial cluster is removed.");
+      stop.abort();
+    });
+  // The removal must continue even if the output is closed.
+  process.stderr.on("error", () => undefined);
+  const secrets = new Secrets();
+  if (findSuite() === null) say(suiteAdvice());
+  const stage = options.local
+    ? new LocalStage(directory)
+    : await agreed(new CloudflareStage(directory, secrets), options);
+  const { output = `rehearsal-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}.md` } = options;
+  // A file that can't be written must be noticed before anything is paid for.
+  writeFileSync(output, "", { flag: "wx" });
+  stop = new AbortController();
+  const { signal } = stop;
+  const findings = await rehearse(options, { stage, directory, secrets, signal });
+  try {
+    writeFileSync(output, reportText(stage.title, findings));
+  } finally {
+    await answer(findings, tableOf);
+  }
+  say(`The report is in ${output}.`);
+  if (findings.some(({ verdict }) => verdict === "failed")) process.exitCode = exitCodes.failed;
+  else if (signal.aborted) process.exitCode = exitCodes.interrupted;
+}
+
+async function agreed(stage: CloudflareStage, options: RehearseOptions): Promise<Stage> {
+  const account = await stage.logIn();
+  say(`This deploys the Worker ${stage.name} to the account "${account}", and removes it at the end.`);
+  say(estimateText(options));
+  await confirm("The account pays for it.", options.yes);
+  return stage;
+}
+
+const tableOf = (findings: readonly Finding[]): string =>
+  table(
+    ["WHAT", "VERDICT", "RESULT"],
+    findings.map(({ what, verdict, result }) => [what, verdict, result]),
+  );
+
+/** The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of production. */
+export class LocalStage implements Stage {
+  readonly title = "On one machine, under the strict runtime";
+  readonly #directory: string;
+  #runtime: Runtime | null = null;
+  #platform: Platform | null = null;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async open({ script, vars, token }: TrialWorker): Promise<string> {
+    this.#runtime = await startRuntime({
+      name: "rehearsal",
+      script,
+      compatibilityDate,
+      objects: trialObjects,
+      vars: { ...vars, ADMIN_TOKEN: token },
+      data: join(this.#directory, "data"),
+      port: 0,
+      onLog: ({ message }) => say(message),
+    });
+    this.#platform = new Platform(this.#runtime.url, token);
+    return this.#runtime.url;
+  }
+
+  async billed(): Promise<Work> {
+    if (this.#platform === null) throw new Error("The trial cluster has not started.");
+    const { requests, rowsWritten, activeS } = await this.#platform.usage();
+    return { requests, rows: rowsWritten, activeS };
+  }
+
+  async close(): Promise<void> {
+    await this.#runtime?.stop();
+  }
+}
+
+/** The work of one node for the whole public suite and the short steps: an estimate from a local run. */
+const restOfNode = { requests: 7_000, rows: 11_000 };
+
+/** The time of all steps except the steady load, ms. */
+const restMs = 900_000;
+
+/** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
+function estimatedWork(plan: Plan): Work {
+  const nodes = plan.regions.length;
+  const steady = steadyWork(plan, 0);
+  const appends = throughputAppends(plan);
+  return {
+    requests: steady.requests + nodes * (appends + restOfNode.requests),
+    rows: steady.rows + nodes * (appends * rowsOfEntry + restOfNode.rows),
+    activeS: (nodes * (plan.time + restMs)) / 1_000,
+  };
+}
+
+/** What a rehearsal will cost, for the person who must agree. */
+export function estimateText(plan: Plan): string {
+  const work = estimatedWork(plan);
+  const price = fullPriceOf(work) + work.requests * prices.workerRequests.each;
+  const share = Math.ceil(100 * Math.max(work.requests / freeDay.requests, work.rows / freeDay.rowsWritten));
+  const about = (amount: number): string => rounded(Math.ceil(amount / 1_000) * 1_000);
+  return [
+    `It takes about ${span(plan.time + restMs)}, ${about(work.requests)} requests and ${about(work.rows)} rows written.`,
+    `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if your month still includes it.`,
+    `On the free plan it is ${share} % of a day. Beyond 100 %, ALL Durable Objects of the account fail until 00:00 UTC.`,
+    "A lower --writers or --time needs less.",
+  ].join("\n");
+}

@@ -1,0 +1,136 @@
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
+import { stripVTControlCharacters } from "node:util";
+import type { Region } from "../../../client/cluster-status.ts";
+import type { Timberline } from "../../../client/timberline.ts";
+import { visible } from "../../../client/wording/text.ts";
+import { manifest } from "../../local/manifest.ts";
+import { resolveFrom } from "../../local/miniflare.ts";
+import type { Work } from "../cost.ts";
+
+/** What a rehearsal will do. */
+export interface Plan {
+  readonly regions: readonly Region[];
+  /** How long writers and tails run, ms. */
+  readonly time: number;
+  /** The most appends at the same time. */
+  readonly writers: number;
+  /** A pattern for the names of the public suite's tests. */
+  readonly suite?: string;
+}
+
+/** The trial Worker, before it runs. */
+export interface TrialWorker {
+  readonly script: string;
+  readonly vars: Readonly<Record<string, string>>;
+  /** Its `ADMIN_TOKEN`. */
+  readonly token: string;
+}
+
+/** Where the trial Worker runs: at Cloudflare, or on this machine. */
+export interface Stage {
+  /** The stage's name in the report. */
+  readonly title: string;
+  /** Starts the Worker, and returns its address. */
+  open(worker: TrialWorker, signal: AbortSignal): Promise<string>;
+  /** What the platform has counted for the nodes so far. The nodes are known to have served at least `requests`. */
+  billed(requests: number, signal: AbortSignal): Promise<Work>;
+  /** Removes all that `open` made, even if `open` failed. Throws if something may be left. */
+  close(): Promise<void>;
+}
+
+/** A trial cluster that serves. */
+export interface Trial extends Plan {
+  readonly url: string;
+  readonly token: string;
+  readonly client: Timberline;
+  /** Aborts when the step must end. */
+  readonly signal: AbortSignal;
+}
+
+/** A line of the report. A speed is only `measured`: the reader decides whether it is enough. */
+export interface Finding {
+  readonly what: string;
+  readonly verdict: "measured" | "passed" | "failed" | "not run";
+  readonly result: string;
+}
+
+export const measured = (what: string, result: string): Finding => ({ what, verdict: "measured", result });
+
+export const checked = (what: string, holds: boolean, result: string): Finding => ({
+  what,
+  verdict: holds ? "passed" : "failed",
+  result,
+});
+
+export const notRun = (what: string, result: string): Finding => ({ what, verdict: "not run", result });
+
+/** Texts that must not get into a report. The errors of other programs may quote them. */
+export class Secrets {
+  readonly #texts = new Set<string>();
+
+  keep(text: string): string {
+    this.#texts.add(text);
+    return text;
+  }
+
+  hide(text: string): string {
+    return [...this.#texts].reduce((rest, secret) => rest.replaceAll(secret, "[hidden]"), text);
+  }
+}
+
+/** The report as Markdown. */
+export function reportText(title: string, findings: readonly Finding[]): string {
+  const cell = (text: string): string => visible(text).replaceAll(/[|<]/g, "\\$&");
+  return [
+    `# A rehearsal of Timberline ${manifest().version}`,
+    "",
+    `${title}, ${new Date().toISOString()}, from Node ${process.versions.node} on ${process.platform}.`,
+    "",
+    "| what | verdict | result |",
+    "|---|---|---|",
+    ...findings.map(({ what, verdict, result }) => `| ${what} | ${verdict} | ${cell(result)} |`),
+    "",
+  ].join("\n");
+}
+
+/** The `package.json` of a tool in the project, or beside this package. Timberline does not depend on tools, which are large. */
+export function findTool(name: string): string | null {
+  const file = `${name}/package.json`;
+  return resolveFrom(join(process.cwd(), "package.json"), file) ?? resolveFrom(import.meta.url, file);
+}
+
+export const howToInstall = (name: string): string =>
+  `npm install --save-dev ${name}@${manifest().devDependencies[name]}`;
+
+interface RunOptions {
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+  readonly signal: AbortSignal;
+  /** The terminal's Ctrl-C does not reach the tool. */
+  readonly detached?: boolean;
+}
+
+/** Runs the program of a tool to its end. Without a shell, so that it works in the same way on Windows. */
+export async function runTool(tool: string, args: readonly string[], options: RunOptions) {
+  const { name, bin } = JSON.parse(readFileSync(tool, "utf8"));
+  const child = spawn(process.execPath, [join(dirname(tool), bin[name]), ...args], {
+    ...options,
+    env: { ...options.env, NO_COLOR: "1", FORCE_COLOR: "0" },
+    stdio: ["ignore", "pipe", "pipe"],
+    windowsHide: true,
+  });
+  let failure = "";
+  child.on("error", (error) => {
+    failure = error.message;
+  });
+  const closed = new Promise((resolve) => child.on("close", resolve));
+  const [stdout, stderr, code] = await Promise.all([text(child.stdout), text(child.stderr), closed]);
+  return {
+    isOk: code === 0 && failure === "",
+    stdout,
+    stderr: stripVTControlCharacters(stderr + failure).trim(),
+  };
+}

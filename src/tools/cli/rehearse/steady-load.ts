@@ -1,0 +1,92 @@
+import type { LogRecord } from "../../../client/codec.ts";
+import { pause } from "../../../client/pause.ts";
+import { count, rounded, span } from "../../../client/wording/text.ts";
+import { recordBytes } from "../../rehearsal/protocol.ts";
+import { fullPriceOf, type Work, workOf } from "../cost.ts";
+import { sentenceOf } from "../failure.ts";
+import { steadily } from "../measure.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
+
+const appendsPerS = 4;
+
+/** The connections of the two tails. Node 20 has no WebSocket. */
+const ways = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
+
+/** How long the tails may take to end once the log is closed, ms. */
+const tailsPatienceMs = 60_000;
+
+export type Entry = Pick<LogRecord, "seq" | "data">;
+
+export const steadyAppends = ({ time }: Plan): number => Math.ceil((appendsPerS * time) / 1_000);
+
+/** Appends at a steady rate while tails follow. Then each tail, and a read, must have exactly what was acknowledged. */
+export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
+  // The later split does not move this name, so nobody pays for a copy of these records.
+  const log = client.log("steady-load");
+  await log.create({}, { signal });
+  const faults: string[] = [];
+  const note = (error: unknown): void => void faults.push(sentenceOf(error));
+  const tails = ways.map((via) => {
+    const seen: Entry[] = [];
+    return { via, seen, ended: collect(log.tail({ from: 0, via, signal }), seen).catch(note) };
+  });
+  const acknowledged: Entry[] = [];
+  let sent = 0;
+  await steadily({ rate: appendsPerS, seconds: time / 1_000, signal }, () => {
+    const data = String(sent++).padStart(recordBytes, "0");
+    return log
+      .append({ data }, { signal })
+      .then(({ start }) => void acknowledged.push({ seq: start, data }), note);
+  });
+  await log.close({ signal });
+  const late = pause(tailsPatienceMs, signal).then(() => note("A tail did not end with its log."));
+  await Promise.race([Promise.all(tails.map(({ ended }) => ended)), late]);
+  const stored = { via: "a read", seen: await collect(log.read({ signal })) };
+  for (const { via, seen } of [stored, ...tails]) {
+    const fault = differenceOf(acknowledged, seen);
+    if (fault !== null) faults.push(`By ${via}: ${fault}`);
+  }
+  const told = `${rounded(acknowledged.length)} of ${count(sent, "record")} acknowledged in ${span(time)}`;
+  const rest =
+    faults.length === 0
+      ? `a read and ${tails.length} tails have each once, in order`
+      : `${count(faults.length, "fault")}: ${[...new Set(faults)].slice(0, 5).join(" ")}`;
+  return [checked("writers and tails", faults.length === 0, `${told}; ${rest}`)];
+}
+
+export async function collect(records: AsyncIterable<Entry>, seen: Entry[] = []): Promise<readonly Entry[]> {
+  for await (const record of records) seen.push(record);
+  return seen;
+}
+
+/** The first difference between all acknowledged appends of a log and what a reader saw; null if there is none. */
+export function differenceOf(acknowledged: readonly Entry[], seen: readonly Entry[]): string | null {
+  const stray = seen.findIndex(({ seq }, at) => seq !== at);
+  if (stray !== -1) return `record ${seen[stray]?.seq} came in the place of record ${stray}.`;
+  const lost = acknowledged.find(({ seq, data }) => seen[seq]?.data !== data);
+  if (lost !== undefined) return `record ${lost.seq} was acknowledged, and is missing or has other data.`;
+  const extra = seen.length - acknowledged.length;
+  return extra === 0 ? null : `${count(extra, "record")} more than acknowledged.`;
+}
+
+/** The work of the steady load, by the model of `npm run cost`. */
+export function steadyWork({ time, regions }: Plan, roundTripMs: number): Work {
+  // The tails come from one place, so they share a node.
+  const { requests, rows, activeS } = workOf({ appendsPerS, readers: 1, nodes: regions.length, roundTripMs });
+  const seconds = time / 1_000;
+  return { requests: requests * seconds, rows: rows * seconds, activeS: activeS * seconds };
+}
+
+/** Compares what the platform counted with the model. */
+export function billFindings(billed: Work, model: Work): readonly Finding[] {
+  const both = (part: keyof Work): string =>
+    `${rounded(billed[part])}; the model says ${rounded(model[part])}`;
+  const [price, expected] = [fullPriceOf(billed), fullPriceOf(model)];
+  const off = ((expected / price - 1) * 100).toFixed(0);
+  return [
+    measured("billed: requests", both("requests")),
+    measured("billed: rows written", both("rows")),
+    measured("billed: active seconds", both("activeS")),
+    measured("billed: price", `$${price.toFixed(4)}; the model says $${expected.toFixed(4)}, ${off} % off`),
+  ];
+}

@@ -1,0 +1,198 @@
+import type { ClusterMember } from "../../../client/cluster-status.ts";
+import { pause } from "../../../client/pause.ts";
+import { count, rounded, span } from "../../../client/wording/text.ts";
+import { askOnce } from "../../local/requests.ts";
+import { burstAppends } from "../../rehearsal/burst.ts";
+import {
+  type Act,
+  type ProbeOrder,
+  perform,
+  probedLog,
+  timed,
+  trialPaths,
+} from "../../rehearsal/protocol.ts";
+import { type Measured, measure } from "../measure.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
+import { collect, differenceOf, type Entry } from "./steady-load.ts";
+
+/** Each latency is the median of this many requests. */
+const samples = 9;
+export const pollMs = 250;
+/** An object leaves memory about 10 s after its last event. This is twice that, ms. */
+const hibernatedMs = 20_000;
+/** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
+const sleepPatienceMs = 60_000;
+const resetsMax = 5;
+/** The appends of each writer at each level of load. A count is used, not a duration, so that the price is known in advance. */
+const appendsOfWriter = 10;
+/** The leader counts as full if doubling the writers raises the rate by less than this factor. */
+const growthMin = 1.2;
+
+const actNames: Readonly<Record<Act, string>> = {
+  append: "append",
+  first: "first append",
+  linearizable: "read",
+  local: "local read",
+};
+
+/** Measures the round trips from a probe in each region to each node. */
+export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
+  const { members } = await statusOf(trial);
+  const findings: Finding[] = [];
+  for (const region of new Set(trial.regions)) {
+    const parts: string[] = [];
+    for (const to of members)
+      parts.push(`${to.region} ${await medianOf(() => probe(trial, { region, act: to.id }))}`);
+    findings.push(measured(`round trip from ${region}`, parts.join(", ")));
+  }
+  return findings;
+}
+
+/** Measures appends and reads, from this machine and from each region. */
+export async function latencies(trial: Trial): Promise<readonly Finding[]> {
+  const findings: Finding[] = [];
+  for (const region of [null, ...new Set(trial.regions)]) {
+    const parts: string[] = [];
+    for (const [act, name] of Object.entries(actNames) as [Act, string][]) {
+      const sample = () =>
+        region === null
+          ? timed(() => perform(trial.client, probedLog, act, trial.signal))
+          : probe(trial, { region, act });
+      parts.push(`${name} ${await medianOf(sample)}`);
+    }
+    const leader = await leaderOf(trial);
+    if (region !== null) {
+      parts.push(
+        `slowest of ${burstAppends} in a session ${rounded(await probe(trial, { region, act: "burst" }))} ms`,
+      );
+      parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
+    }
+    findings.push(
+      measured(`latency from ${region ?? "here"}`, `${parts.join(", ")}; leader in ${leader.region}`),
+    );
+  }
+  return findings;
+}
+
+/** To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region` are a majority. */
+async function shortestPathMs(trial: Trial, region: string, leader: ClusterMember): Promise<number> {
+  const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, act: leader.id }));
+  const leaderMs = await tripMs(region);
+  if (trial.regions.length === 3 && region !== leader.region) return leaderMs;
+  const answersMs = (await Promise.all(trial.regions.map(tripMs))).sort((a, b) => a - b);
+  return leaderMs + (answersMs[Math.floor(answersMs.length / 2)] ?? 0);
+}
+
+/** Waits until the cluster is asleep. False: that takes too long. */
+export async function fallsAsleep(trial: Trial): Promise<boolean> {
+  const deadline = performance.now() + sleepPatienceMs;
+  while (!(await statusOf(trial)).asleep) {
+    if (performance.now() > deadline) return false;
+    await pause(pollMs, trial.signal);
+  }
+  return true;
+}
+
+/**
+ * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does not include a new
+ * connection from this machine.
+ */
+export async function wake(trial: Trial): Promise<readonly Finding[]> {
+  const what = "wake from sleep";
+  const { region } = await leaderOf(trial);
+  if (!(await fallsAsleep(trial)))
+    return [checked(what, false, `still awake after ${span(sleepPatienceMs)}`)];
+  const sleptMs = Math.min(hibernatedMs, trial.time);
+  await pause(sleptMs, trial.signal);
+  const tookMs = await probe(trial, { region, act: "append" });
+  return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];
+}
+
+/** Resets the leader's object while a writer appends. No record may be lost. */
+export async function failover(trial: Trial): Promise<readonly Finding[]> {
+  const what = "new leader after a reset";
+  const { signal } = trial;
+  const log = trial.client.log("failover");
+  const acknowledged: Entry[] = [];
+  const append = async (): Promise<void> => {
+    const data = String(acknowledged.length);
+    acknowledged.push({ seq: (await log.append({ data }, { signal })).start, data });
+  };
+  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very slow.
+  for (let resets = 0; resets < resetsMax; resets += 1) {
+    const old = await leaderOf(trial);
+    await append();
+    await append();
+    const tookMs = await timed(async () => {
+      await Promise.all([order(trial, trialPaths.reset, old.id), append()]);
+      await append();
+    });
+    const next = await leaderOf(trial);
+    if (next.term === old.term) continue;
+    const fault = differenceOf(acknowledged, await collect(log.read({ signal })));
+    const told = `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ${old.region} to ${next.region}`;
+    return [checked(what, fault === null, `${told}; ${fault ?? "no record lost or doubled"}`)];
+  }
+  return [checked(what, false, `no election after ${count(resetsMax, "reset")}`)];
+}
+
+/** The numbers of writers: each is twice the one before. */
+const levelsUpTo = (writers: number): readonly number[] =>
+  writers < 8 ? [writers] : [...levelsUpTo(Math.floor(writers / 2)), writers];
+
+export const throughputAppends = ({ writers }: Plan): number =>
+  levelsUpTo(writers).reduce((sum, level) => sum + level * appendsOfWriter, 0);
+
+/** Measures single appends, with more and more writers. */
+export async function throughput({ client, writers: most, signal }: Trial): Promise<readonly Finding[]> {
+  const log = client.log("throughput");
+  await log.create({}, { signal });
+  const levels: Level[] = [];
+  for (const writers of levelsUpTo(most)) {
+    let left = writers * appendsOfWriter;
+    const goesOn = (): boolean => left-- > 0;
+    const result = await measure(writers, goesOn, () => perform(client, log.name, "append", signal));
+    levels.push({ ...result, writers });
+  }
+  return [measured("appends a second", throughputText(levels))];
+}
+
+interface Level extends Pick<Measured, "perSecond" | "medianMs"> {
+  readonly writers: number;
+}
+
+/** Describes the level with the highest rate, and says whether more writers could raise the rate. */
+export function throughputText(levels: readonly Level[]): string {
+  const best = levels.reduce((a, b) => (b.perSecond > a.perSecond ? b : a));
+  const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * growthMin > best.perSecond);
+  const end = isFull ? "the leader or this machine is full" : "not full yet: raise --writers";
+  return `${rounded(best.perSecond)} by ${best.writers} writers, ${rounded(best.medianMs)} ms each; ${end}`;
+}
+
+export const statusOf = ({ client, signal }: Trial) => client.cluster().status({ signal });
+
+export async function leaderOf(trial: Trial): Promise<ClusterMember> {
+  for (;;) {
+    const { leader, members } = await statusOf(trial);
+    const member = members.find(({ id }) => id === leader);
+    if (member !== undefined) return member;
+    await pause(pollMs, trial.signal);
+  }
+}
+
+export const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
+  Number(await order(trial, trialPaths.probe, what));
+
+/** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
+function order({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
+  return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
+}
+
+async function medianMs(sample: () => Promise<number>): Promise<number> {
+  const timesMs: number[] = [];
+  while (timesMs.length < samples) timesMs.push(await sample());
+  return timesMs.sort((a, b) => a - b)[(samples - 1) / 2] ?? Number.NaN;
+}
+
+const medianOf = async (sample: () => Promise<number>): Promise<string> =>
+  `${rounded(await medianMs(sample))} ms`;

@@ -1,0 +1,188 @@
+/**
+ * Simulated distance: it wraps a local Worker and its objects, delays their calls and sockets as between real regions, and lets
+ * regions fail. It lies around the strict runtime, and is never deployed. See docs/guides/local.md.
+ */
+import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
+import { isRegion, places, regions } from "../../routing/regions.ts";
+import { overlay } from "../strict/account.ts";
+import { mayControl } from "../strict/rules.ts";
+import { carry, delayHeader, type End, network, Path } from "./network.ts";
+import { distancePath, isolateHeader, regionFaults, regionHeader } from "./protocol.ts";
+
+interface Env {
+  readonly REGIONS: string;
+  readonly ADMIN_TOKEN?: string;
+}
+
+interface Program {
+  fetch(request: Request, env: Env, ctx: ExecutionContext): Response | Promise<Response>;
+}
+
+interface ObjectEnd extends End {
+  /** Finds the object among other bindings. */
+  stubIn?: (env: Env) => DurableObjectStub;
+}
+
+const objects = new Map<string, ObjectEnd>();
+
+function endOf(id: DurableObjectId): ObjectEnd {
+  const end = objects.get(String(id)) ?? { region: "", isObject: true };
+  objects.set(String(id), end);
+  return end;
+}
+
+/** The bindings, as `here` reaches them. */
+function seenFrom(here: End, env: Env): Env {
+  const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
+    const get: DurableObjectNamespace["get"] = (id, options) => {
+      const end = endOf(id);
+      // As on Cloudflare, an object stays where its first hint has put it.
+      end.region ||= options?.locationHint ?? "";
+      end.stubIn ??= (other) => Reflect.get(other, name).get(id, { retry: { maxRetries: 0 } });
+      const [stub, there, back] = [namespace.get(id, options), new Path(here, end), new Path(end, here)];
+      const fetch = (input: RequestInfo, init?: RequestInit) =>
+        carry(stub, new Request(input, init), there, back);
+      return overlay(stub, { fetch });
+    };
+    // The strict runtime knows a namespace by its constructor.
+    const replaced = { get, constructor: namespace.constructor };
+    return overlay(namespace, replaced);
+  };
+  const namespaces = Object.entries(env).filter(
+    ([, one]) => one?.constructor?.name === "DurableObjectNamespace",
+  );
+  return { ...env, ...Object.fromEntries(namespaces.map(([name, one]) => [name, distant(name, one)])) };
+}
+
+const restartUrl = "https://distance/restart";
+
+type ObjectClass = new (
+  ctx: DurableObjectState,
+  env: Env,
+) => DurableObject<Env> & { fetch(request: Request): Promise<Response> };
+
+/** The same class of objects, each in the region of its location hint. */
+export function distantObject(Near: ObjectClass): ObjectClass {
+  return class extends Near {
+    constructor(ctx: DurableObjectState, env: Env) {
+      super(ctx, seenFrom(endOf(ctx.id), env));
+    }
+
+    override async fetch(request: Request): Promise<Response> {
+      if (request.url === restartUrl) this.ctx.abort("a crash was asked for");
+      const delayMs = Number(request.headers.get(delayHeader));
+      if (delayMs > 0) await scheduler.wait(delayMs);
+      return super.fetch(request);
+    }
+  };
+}
+
+let chosenRegion: string | undefined;
+
+/** The region of the requests that name none. */
+const defaultRegion = ({ REGIONS }: Env): string => chosenRegion ?? REGIONS.split(",")[0]?.trim() ?? "";
+
+type CacheClass = new (ctx: ExecutionContext, env: Env) => WorkerEntrypoint<Env>;
+
+/** The same cached entrypoint. There is one cache, in the default region. */
+export function distantCache(Near: CacheClass): CacheClass {
+  return class extends Near {
+    constructor(ctx: ExecutionContext, env: Env) {
+      super(ctx, seenFrom({ region: defaultRegion(env), isObject: false }, env));
+    }
+  };
+}
+
+/** The same Worker, which runs where each client is, and the control routes. */
+export function distantWorker(program: Program): Program {
+  return {
+    ...program,
+    fetch(request, env, ctx) {
+      if (new URL(request.url).pathname.startsWith(distancePath)) return control(request, env);
+      const region = request.headers.get(regionHeader) ?? defaultRegion(env);
+      if (!isRegion(region)) return expected(regions);
+      const { latitude, longitude } = places[region];
+      const cf = { latitude: String(latitude), longitude: String(longitude) };
+      const placed = new Request(request, { cf, signal: request.signal });
+      return program.fetch(placed, seenFrom({ region, isObject: false }, env), ctx);
+    },
+  };
+}
+
+/** Beyond this many isolates, the one that was unused for the longest time is evicted. */
+const isolatesMax = 24;
+
+/**
+ * A Worker with the memory of several isolates. `start` evaluates the Worker's module once more. `first` serves the requests that
+ * name neither a region nor an isolate.
+ */
+export function inIsolates(first: Program, start: () => Program): Program {
+  const isolates = new Map<string, Program>();
+  return {
+    ...first,
+    fetch(request, env, ctx) {
+      const key = [regionHeader, isolateHeader].map((name) => request.headers.get(name)).join("/");
+      const isolate = key === "/" ? first : (isolates.get(key) ?? start());
+      isolates.delete(key);
+      isolates.set(key, isolate);
+      const [oldest = ""] = isolates.keys();
+      if (isolates.size > isolatesMax) isolates.delete(oldest);
+      return isolate.fetch(request, env, ctx);
+    },
+  };
+}
+
+const expected = (choices: readonly string[]): Response =>
+  new Response(`Expected ${choices.join(" or ")}.\n`, { status: 400 });
+
+/** Serves the control routes. Each successful answer has the state of the network. */
+async function control(request: Request, env: Env): Promise<Response> {
+  const body = (await request.text()).trim();
+  if (!mayControl(request, env))
+    return new Response("No web page may do this. If the cluster asks for tokens, send the admin token.\n", {
+      status: 403,
+    });
+  const [route, region = ""] = new URL(request.url).pathname.slice(distancePath.length).split("/");
+  if ((route === "faults" || route === "restart") && !isRegion(region)) return expected(regions);
+  const refusal = await change(`${request.method} ${route}`, region, body, env);
+  const state = { ...network, faults: Object.fromEntries(network.faults), client: defaultRegion(env) };
+  return refusal ?? Response.json(state);
+}
+
+/** Returns a refusal, or null if the change is made. */
+async function change(route: string, region: string, body: string, env: Env): Promise<Response | null> {
+  const factor = Number.parseFloat(body);
+  switch (route) {
+    case "GET ":
+      return null;
+    case "PUT faults": {
+      const fault = regionFaults.find((one) => one === body);
+      if (fault === undefined) return expected(regionFaults);
+      network.faults.set(region, fault);
+      return null;
+    }
+    case "DELETE faults":
+      network.faults.delete(region);
+      return null;
+    case "POST restart": {
+      const hit = [...objects.values()].filter((end) => end.region === region);
+      // Each object dies before it can answer.
+      await Promise.allSettled(hit.map((end) => end.stubIn?.(env).fetch(restartUrl, { method: "POST" })));
+      return null;
+    }
+    case "PUT client":
+      if (!isRegion(body)) return expected(regions);
+      chosenRegion = body;
+      return null;
+    case "PUT jitter":
+      if (!(factor >= 1 && factor <= 3)) return expected(["a number from 1 to 3"]);
+      network.jitter = factor;
+      return null;
+    case "PUT scale":
+      if (!(factor >= 0 && factor <= 3)) return expected(["a number from 0 to 3"]);
+      network.scale = factor;
+      return null;
+    default:
+      return new Response(null, { status: 404 });
+  }
+}

@@ -1,0 +1,149 @@
+import { resolve } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { optionsFrom } from "../../protocol/platform/node-options.ts";
+import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
+import { compatibilityDate } from "./manifest.ts";
+import { attempt, bearer } from "./requests.ts";
+import { type Runtime, type RuntimeOptions, startRuntime, storageShare } from "./runtime.ts";
+import { workerScript } from "./worker-script.ts";
+
+const REGIONS = ["wnam", "enam", "weur", "eeur", "apac"];
+
+/** How long a cluster may take until it has a leader that serves, ms. */
+const READY_TIMEOUT_MS = 30_000;
+const READY_POLL_MS = 50;
+/** How often `onLate` is called, ms. */
+const LATE_MS = 10_000;
+
+/** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
+const nearTiming = { ELECTION_TIMEOUT_MS: "1000", HEARTBEAT_MS: "100" };
+
+export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
+  /** The directory of its state, which survives restarts. */
+  readonly data: string;
+  /** The number of nodes, at most 5. */
+  readonly nodes: number;
+  /** 0 chooses a free port. */
+  readonly port: number;
+  /** Aborts the start. */
+  readonly signal?: AbortSignal;
+  /** Variables of the Worker. They win over the defaults of a local cluster. */
+  readonly vars?: Readonly<Record<string, string>>;
+  /** The entry point of another Worker with the same interface. */
+  readonly entryPoint?: string;
+}
+
+interface LockedOptions extends Omit<ClusterOptions, "data"> {
+  /**
+   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone may have to salvage
+   * the records.
+   */
+  readonly onLate?: (url: string) => void;
+}
+
+/**
+ * Starts a cluster on this machine, and waits until a leader serves. All nodes are Durable Objects in one workerd process. Every
+ * client that reaches the port may do everything, even crash a node. Throws if the data directory can't be used, or workerd
+ * does not start.
+ */
+export async function startCluster(options: ClusterOptions): Promise<Runtime> {
+  const data = lockDataDirectory(resolve(options.data), options.nodes, groupsAsked(options.vars));
+  try {
+    const started = await startLocked(options, data);
+    return { ...started, stop: () => started.stop().finally(data.unlock) };
+  } catch (error) {
+    data.unlock();
+    throw error;
+  }
+}
+
+/** The number of groups that the variable `GROUPS` asks for, if it is set. */
+export const groupsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
+  Number(vars?.GROUPS) || undefined;
+
+/** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
+export async function withCluster(
+  options: ClusterOptions,
+  use: (cluster: Runtime) => Promise<void>,
+): Promise<void> {
+  const cluster = await startCluster(options);
+  try {
+    await use(cluster);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/** As `startCluster`, for a caller that has locked the data directory. */
+export async function startLocked(options: LockedOptions, data: DataDirectory): Promise<Runtime> {
+  const runtime = await startRuntime({
+    ...options,
+    name: "timberline",
+    script: await workerScript(options.entryPoint),
+    compatibilityDate,
+    objects: { NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
+    buckets: ["ARCHIVE"],
+    vars: variables(options, data),
+    data: data.path,
+  });
+  try {
+    // The runtime has its port, so from now on the directory may hold a cluster.
+    data.keep(runtime.url);
+    await untilReady(runtime.url, options);
+    return runtime;
+  } catch (error) {
+    await runtime.stop();
+    throw error;
+  }
+}
+
+/** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
+function variables(options: LockedOptions, { path, groups }: DataDirectory) {
+  const vars = {
+    REGIONS: REGIONS.slice(0, options.nodes).join(","),
+    GROUPS: String(groups),
+    ...(options.vars?.DISTANT !== "on" && nearTiming),
+    // The nodes, the Worker and the deliverer share one thread here.
+    TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
+    LOCAL: "on",
+    PLAN: "paid",
+    PUBLIC_LOGS: "on",
+    STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * groups)),
+    ...options.vars,
+  };
+  optionsFrom(vars);
+  return vars;
+}
+
+/** Bootstraps the cluster, unless it exists and a leader serves in each group. */
+async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
+  const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
+  let deadline = AbortSignal.timeout(patienceMs);
+  let isMade = false;
+  for (;;) {
+    const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
+    const { status, text } = await attempt(new URL("/readyz", url), {}, stopped);
+    if (status === 200) return;
+    signal?.throwIfAborted();
+    if (!isMade) isMade = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
+    if (deadline.aborted) {
+      if (onLate === undefined) throw new Error(`No leader after ${patienceMs} ms: ${status} ${text}`);
+      onLate(url);
+      deadline = AbortSignal.timeout(patienceMs);
+    }
+    await setTimeout(READY_POLL_MS);
+  }
+}
+
+/**
+ * Lists a log, which bootstraps the groups that do not exist yet. Returns whether that worked. It fails while a group has no leader.
+ */
+async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
+  const { status, text } = await attempt(
+    new URL("/v1/logs?limit=1", url),
+    { headers: bearer(token) },
+    signal,
+  );
+  if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
+  return status === 200;
+}

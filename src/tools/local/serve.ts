@@ -1,0 +1,134 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import getPort from "get-port";
+import { count } from "../../client/wording/text.ts";
+import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
+import { distancePath } from "../distance/protocol.ts";
+import { groupsAsked, startLocked } from "./cluster.ts";
+import { lockDataDirectory } from "./data-lock.ts";
+import { bearer, currentLeader, untilServed } from "./requests.ts";
+
+const DEFAULT_PORT = 8787;
+const PARENT_POLL_MS = 100;
+
+type Vars = Readonly<Record<string, string>>;
+
+interface ServeOptions {
+  /** 0 for any free port. Null for the default port, or a free one if that is in use. */
+  readonly port: number | null;
+  readonly data: string;
+  /** The number of nodes; null: the stored number, or 3 for a new directory. */
+  readonly nodes: number | null;
+  /** Whether every request needs the token that the first start makes and prints. */
+  readonly makesToken: boolean;
+  readonly vars: Vars;
+  /** Whether commands use this address by default. */
+  readonly isTarget: (url: string) => boolean;
+}
+
+/** Runs a cluster until this program is interrupted, and prints what its user needs to know. */
+export async function serve(options: ServeOptions): Promise<void> {
+  const signal = interruption();
+  const path = resolve(options.data);
+  const groups = groupsAsked(options.vars);
+  // This comes first: if the cluster already runs, the error must say that, and not complain about the port.
+  const data = lockDataDirectory(path, options.nodes, groups);
+  try {
+    if (groups !== undefined && groups !== data.groups)
+      throw new Error(
+        `${path} holds a cluster that began with ${count(data.groups, "group")}, not ${groups}: start it with --groups ${data.groups}, or use another --data directory`,
+      );
+    const port = await choosePort(options.port);
+    const each = data.groups === 1 ? "" : `${data.groups} groups of `;
+    const which = data.isNew ? `a new cluster of ${each}${data.nodes} nodes` : "the cluster";
+    console.log(`Starting ${which} in ${options.data}`);
+    const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
+    console.log(modeOf(vars));
+    const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
+    try {
+      if (options.vars.DISTANT === "on") console.log(distanceAdvice(cluster.url));
+      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
+      if (!signal.aborted) await once(signal, "abort");
+    } finally {
+      await cluster.stop();
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    data.unlock();
+  }
+}
+
+const distanceAdvice = (url: string): string => `The regions are far apart. Let one hang, and heal it:
+
+  curl -X PUT -d hang ${url}${distancePath}faults/wnam
+  curl -X DELETE ${url}${distancePath}faults/wnam
+`;
+
+function onLate(url: string): void {
+  console.log(`There is no leader yet. \`npx timberline status --url ${url}\` says why.`);
+}
+
+/** A signal that is aborted when this program must end. */
+function interruption(): AbortSignal {
+  const interrupted = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => interrupted.abort());
+  // npm passes a signal on to its shell, and some shells end without passing it on to this program.
+  if (process.env.npm_lifecycle_event !== undefined) {
+    const parent = process.ppid;
+    setInterval(() => process.ppid !== parent && interrupted.abort(), PARENT_POLL_MS).unref();
+  }
+  return interrupted.signal;
+}
+
+/** The admin token in a data directory. The first start creates it in a file that only its owner can read, and prints it. */
+function adminToken(directory: string): string {
+  const file = join(directory, "admin-token");
+  const kept = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
+  // An empty token would turn authorization off.
+  const token = kept || randomBytes(32).toString("base64url");
+  if (kept === "") writeFileSync(file, `${token}\n`, { mode: 0o600 });
+  console.log(kept === "" ? `The admin token, kept in ${file}: ${token}` : `The admin token is in ${file}`);
+  return token;
+}
+
+function modeOf(vars: Vars): string {
+  const authorized = asksForToken(vars) ? "authorization is on" : "authorization is off";
+  return `Local mode: ${authorized}, and nodes can be crashed by request. Not for a public address.`;
+}
+
+async function choosePort(wanted: number | null): Promise<number> {
+  // The runtime chooses the port, so that no other program can take it first.
+  if (wanted === 0) return 0;
+  const port = await getPort({ host: "127.0.0.1", port: wanted ?? DEFAULT_PORT });
+  if (wanted !== null && port !== wanted) throw new Error(`Port ${wanted} is in use.`);
+  if (wanted === null && port !== DEFAULT_PORT) {
+    console.log(`Port ${DEFAULT_PORT} is in use; taking ${port}`);
+  }
+  return port;
+}
+
+async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
+  const { leader, term } = await currentLeader(url, bearer(token));
+  const status = new URL("/v1/cluster", url);
+  const { groups } = await untilServed<{ groups?: readonly unknown[] }>(status, { headers: bearer(token) });
+  const led =
+    groups === undefined
+      ? `led by node ${leader} in term ${term}`
+      : `with a leader in each of ${groups.length} groups`;
+  const lines = [
+    ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),
+    ...(token === undefined ? [] : ["export TIMBERLINE_TOKEN=…   # the admin token"]),
+    "echo 'first light' | npx timberline append hello",
+    "npx timberline tail hello -f",
+  ];
+  return `Ready at ${url}, ${led}
+
+Append a record, and follow the log, in another terminal:
+
+${lines.map((line) => `  ${line}`).join("\n")}
+
+Stop with Ctrl-C.`;
+}

@@ -1,0 +1,38 @@
+import { pause } from "../../client/pause.ts";
+import { recordBytes } from "./protocol.ts";
+
+export const burstAppends = 100;
+
+/** Without a gap all appends could arrive before the first goes to the leader. That would hide a session that waits, ms. */
+const gapMs = 2;
+
+/** What the WebSockets of Node and of workerd have in common. */
+interface Socket {
+  send(text: string): void;
+  close(code: number): void;
+  addEventListener(type: "message" | "close", hear: (event: object) => void): void;
+}
+
+/** Sends appends over a new session without waiting for answers, and closes it. Returns the time of the slowest, ms. */
+export function slowestOfBurst(socket: Socket, log: string): Promise<number> {
+  const sentAt: number[] = [];
+  const tookMs: number[] = [];
+  const send = async (): Promise<void> => {
+    for (let id = 0; id < burstAppends; id += 1) {
+      sentAt.push(performance.now());
+      socket.send(JSON.stringify({ kind: "append", id, log, records: [{ data: "x".repeat(recordBytes) }] }));
+      await pause(gapMs);
+    }
+  };
+  return new Promise<number>((resolve, reject) => {
+    socket.addEventListener("close", () => reject(new Error("The session ended early.")));
+    socket.addEventListener("message", (event) => {
+      const text = String(Reflect.get(event, "data"));
+      const { kind, id } = JSON.parse(text);
+      if (kind === "welcome") send().catch(reject);
+      else if (kind === "appended") tookMs.push(performance.now() - (sentAt[id] ?? 0));
+      else reject(new Error(text));
+      if (tookMs.length === burstAppends) resolve(Math.max(...tookMs));
+    });
+  }).finally(() => socket.close(1000));
+}

@@ -1,0 +1,52 @@
+/** What `timberline rehearse` and its Worker agree on. */
+
+import type { Timberline } from "../../client/timberline.ts";
+
+/** The Worker's objects: binding name to class name. */
+export const trialObjects = {
+  NODES: "TimberlineNode",
+  DELIVERERS: "TimberlineDeliverer",
+  PROBES: "Probe",
+} as const;
+
+export const trialPaths = { probe: "/rehearsal/probe", reset: "/rehearsal/reset" } as const;
+
+/** The log in which latencies are measured. */
+export const probedLog = "latency";
+
+/** A request of a client, whose latency is measured. */
+export type Act = "append" | "first" | "linearizable" | "local";
+
+/** For a while, all calls to a node and from it hang, or fail at once. */
+export interface Outage {
+  readonly node: number;
+  readonly fault: "hang" | "fail";
+  readonly forMs: number;
+  /** Whether appends wake the cluster just before. */
+  readonly isAwake: boolean;
+}
+
+/**
+ * A probe in `region` does one thing, and answers how long that took, ms. If `act` is a number, the probe only calls that node.
+ * For a burst in a session, and for the requests during an outage, the slowest one counts.
+ */
+export interface ProbeOrder {
+  readonly region: string;
+  readonly act: Act | "burst" | Outage | number;
+}
+
+/** The size of each record in a rehearsal. */
+export const recordBytes = 100;
+
+export function perform(client: Timberline, name: string, act: Act, signal?: AbortSignal): Promise<unknown> {
+  const log = client.log(act === "first" ? `${name}-${crypto.randomUUID()}` : name);
+  if (act === "append" || act === "first") return log.append({ data: "x".repeat(recordBytes) }, { signal });
+  return log.page({ from: { last: 1 }, consistency: act, signal });
+}
+
+/** How long an action takes, ms. */
+export async function timed(action: () => Promise<unknown>): Promise<number> {
+  const beganAt = performance.now();
+  await action();
+  return performance.now() - beganAt;
+}

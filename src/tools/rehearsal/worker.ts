@@ -1,0 +1,142 @@
+/**
+ * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset or cut off. No other
+ * Worker imports this file, so no variable can turn these on in a normal deployment.
+ */
+
+import { DurableObject } from "cloudflare:workers";
+import { timingSafeEqual } from "hono/utils/buffer";
+import { Timberline } from "../../client/timberline.ts";
+import type { NodeId } from "../../core/raft/types.ts";
+import type { NodeEnv } from "../../node/object/durable-object.ts";
+import { clusterNameFrom } from "../../protocol/http/scope.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";
+import { places, type Region } from "../../routing/regions.ts";
+import { serveOwn } from "../../worker/own-client.ts";
+import usual, { TimberlineNode as UsualNode } from "../../worker.ts";
+import { slowestOfBurst } from "./burst.ts";
+import { type Outage, type ProbeOrder, perform, probedLog, timed, trialPaths } from "./protocol.ts";
+
+export { TimberlineCache, TimberlineDeliverer } from "../../worker.ts";
+
+interface TrialEnv extends Env {
+  readonly PROBES: DurableObjectNamespace;
+}
+
+const echoPath = "/echo";
+const outagePath = "/outage";
+
+/** The bootstrap has placed the nodes, so they need no region here. */
+const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
+  cluster: clusterNameFrom(env),
+  id: id as NodeId,
+  region: "",
+});
+
+export default {
+  async fetch(request: Request, env: TrialEnv, ctx: ExecutionContext): Promise<Response> {
+    const { pathname } = new URL(request.url);
+    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return usual.fetch(request, env, ctx);
+    const sent = request.headers.get("Authorization") ?? "";
+    if (!env.ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.ADMIN_TOKEN}`)))
+      return new Response(null, { status: 401 });
+    if (pathname === trialPaths.reset) {
+      await abortNode(env.NODES, addressOf(env, await request.json<number>()));
+      return Response.json(null);
+    }
+    const order = await request.json<ProbeOrder>();
+    const locationHint = order.region as DurableObjectLocationHint;
+    const probe = env.PROBES.get(env.PROBES.idFromName(order.region), { locationHint });
+    return probe.fetch("https://probe", { method: "POST", body: JSON.stringify(order) });
+  },
+} satisfies ExportedHandler<TrialEnv>;
+
+/** The connection of a node to all others. */
+class Uplink {
+  #fault: Outage["fault"] = "hang";
+  #downUntil = 0;
+
+  cut({ fault, forMs }: Outage): void {
+    this.#fault = fault;
+    this.#downUntil = Date.now() + forMs;
+  }
+
+  /** Without an outage the call is made in the same turn, because the output gate needs that. */
+  async pass(call: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
+    const leftMs = this.#downUntil - Date.now();
+    if (leftMs > 0 && this.#fault === "fail") throw new Error("an outage was asked for");
+    if (leftMs > 0) await scheduler.wait(leftMs, signal ? { signal } : {});
+    return call();
+  }
+
+  /** The nodes, as they are reached through this connection. */
+  to(nodes: DurableObjectNamespace): DurableObjectNamespace {
+    const get: DurableObjectNamespace["get"] = (id, options) => {
+      const stub = nodes.get(id, options);
+      const fetch = (url: string, init?: RequestInit) => this.pass(() => stub.fetch(url, init), init?.signal);
+      return { fetch } as unknown as DurableObjectStub;
+    };
+    return { get, idFromName: (name: string) => nodes.idFromName(name) } as DurableObjectNamespace;
+  }
+}
+
+export class TimberlineNode extends UsualNode {
+  readonly #uplink: Uplink;
+
+  constructor(ctx: DurableObjectState, env: NodeEnv) {
+    const uplink = new Uplink();
+    super(ctx, { ...env, NODES: uplink.to(env.NODES) });
+    this.#uplink = uplink;
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    const path = pathOf(request);
+    if (path === paths.abort) this.ctx.abort("a crash was asked for");
+    if (path === outagePath) this.#uplink.cut(await request.json<Outage>());
+    if (path === outagePath || path === echoPath) return new Response(null);
+    return this.#uplink.pass(() => super.fetch(request));
+  }
+}
+
+const ownUrl = "https://timberline";
+
+/** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
+export class Probe extends DurableObject<TrialEnv> {
+  override async fetch(request: Request): Promise<Response> {
+    return Response.json(await this.#measure(await request.json<ProbeOrder>()));
+  }
+
+  async #measure({ region, act }: ProbeOrder): Promise<number> {
+    if (typeof act === "number") return timed(() => this.#call(act, echoPath));
+    // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
+    const { latitude, longitude } = places[region as Region];
+    const cf = { latitude: String(latitude), longitude: String(longitude) };
+    const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
+    const client = new Timberline({ url: ownUrl, fetch });
+    if (typeof act === "object") return this.#during(act, client);
+    if (act !== "burst") return timed(() => perform(client, probedLog, act));
+    const { webSocket, status } = await fetch(`${ownUrl}/v1/sessions`, { headers: { Upgrade: "websocket" } });
+    if (webSocket === null) throw new Error(`The session was refused with ${status}.`);
+    webSocket.accept();
+    return slowestOfBurst(webSocket, probedLog);
+  }
+
+  /** The probe begins the outage itself, so that its requests meet all of it. */
+  async #during(outage: Outage, client: Timberline): Promise<number> {
+    const append = () => perform(client, probedLog, "append");
+    if (outage.isAwake) await append().then(append);
+    await this.#call(outage.node, outagePath, { method: "POST", body: JSON.stringify(outage) });
+    return timed(() =>
+      Promise.all([
+        append(),
+        perform(client, probedLog, "linearizable"),
+        client.logsPage({ limit: 1 }),
+        client.cluster().status(),
+      ]),
+    );
+  }
+
+  #call(node: number, path: string, init?: RequestInit): Promise<Response> {
+    return linkTo(this.env.NODES, addressOf(this.env, node)).stub.fetch(`https://node${path}`, init);
+  }
+}

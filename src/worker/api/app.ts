@@ -1,0 +1,151 @@
+import type { Context, Hono, MiddlewareHandler } from "hono";
+import { getPath } from "hono/utils/url";
+import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { isStreamPath } from "../../protocol/http/scope.ts";
+import { type Env, prefixOf } from "../../protocol/platform/env.ts";
+import type { Api } from "../../routing/visit.ts";
+import { hideQueryToken } from "../auth/credential.ts";
+import { Admission } from "../http/admission.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { finishBody } from "../http/body.ts";
+import { crossOrigin, methodsAt, nativeFace } from "../http/cross-origin.ts";
+import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
+import { routesIn } from "../http/lazy-routes.ts";
+import { guardSiteLogin, refuseForeignPages } from "../http/origins.ts";
+import { settleAccount } from "../http/payer.ts";
+import { logRequests } from "../http/request-log.ts";
+
+const log = "/v1/logs/{log}";
+const cluster = "/v1/cluster";
+
+/** The routes, in the order of the document. */
+const modules = [
+  routesIn(() => import("./logs/logs.ts"), "logs", {
+    createLog: `put ${log}`,
+    headLog: `head ${log}`,
+    describeLog: `get ${log}`,
+    listLogs: "get /v1/logs",
+    fenceLog: `post ${log}/fence`,
+    trimLog: `post ${log}/trim`,
+    closeLog: `post ${log}/close`,
+    deleteLog: `delete ${log}`,
+  }),
+  routesIn(() => import("./logs/app-snapshot.ts"), "logs", {
+    putSnapshot: `put ${log}/snapshot`,
+    getSnapshot: `get ${log}/snapshot`,
+    deleteSnapshot: `delete ${log}/snapshot`,
+  }),
+  routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${log}/records` }),
+  routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${log}/records` }),
+  routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${log}/export` }),
+  routesIn(() => import("./logs/open-session.ts"), "records", { openSession: "get /v1/sessions" }),
+  routesIn(() => import("./consumers.ts"), "consumers", {
+    putConsumer: `put ${log}/consumers/{consumer}`,
+    getConsumer: `get ${log}/consumers/{consumer}`,
+    listConsumers: `get ${log}/consumers`,
+    deleteConsumer: `delete ${log}/consumers/{consumer}`,
+  }),
+  routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${cluster}` }),
+  routesIn(() => import("./cluster/leadership.ts"), "cluster", {
+    transferLeadership: `post ${cluster}/leader`,
+    abortNode: "post /v1/local/nodes/{id}/abort",
+  }),
+  routesIn(() => import("./cluster/members.ts"), "cluster", {
+    changeMembers: `post ${cluster}/members`,
+  }),
+  routesIn(() => import("./cluster/splits.ts"), "cluster", {
+    splitGroup: `post ${cluster}/groups/{group}/splits`,
+    cancelSplit: `delete ${cluster}/groups/{group}/splits/{into}`,
+  }),
+  routesIn(() => import("./cluster/tenants.ts"), "cluster", {
+    listTenants: `get ${cluster}/tenants`,
+    getTenant: `get ${cluster}/tenants/{prefix}`,
+    limitTenant: `put ${cluster}/tenants/{prefix}/limits`,
+  }),
+  routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${cluster}/backup` }),
+  routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${cluster}/restore` }),
+  routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${cluster}/purge` }),
+  routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
+  routesIn(() => import("./service/root.ts"), "page", { pageFile: "get /page/{file}" }),
+  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
+  routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
+  routesIn(() => import("./service/about.ts"), "problems", {
+    listProblems: "get /problems",
+    describeProblem: "get /problems/{name}",
+  }),
+];
+
+/** The native HTTP API. The Durable Streams API adds its routes to this app. */
+export function createApp(api: Api): LazyApp {
+  const app = new LazyApp({ getPath: pathBelowMount, router: new FaceRouter() });
+  const nativeRules = crossOrigin(app, nativeFace);
+  const { admit } = new Admission(api);
+  const shared: MiddlewareHandler<AppEnv> = (c, next) => {
+    c.set("admit", admit);
+    // The Durable Streams API has CORS rules of its own.
+    return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
+  };
+  app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
+  app.use(settleAccount);
+  for (const addTo of modules) addTo(app, api);
+  app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
+  app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
+  app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
+  app.onError(onError);
+  return app;
+}
+
+function onError(error: unknown, c: Context<AppEnv>): Response {
+  return problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env));
+}
+
+/** Keeps an answer out of caches, unless it has a rule of its own. Cloudflare would keep an answer without a rule for two hours. */
+const uncached: MiddlewareHandler = async (c, next) => {
+  await next();
+  const { status, headers } = c.res;
+  // The answer that opens a WebSocket must not be changed.
+  if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
+};
+
+/** The path that decides the route: without the part that leads to this app. */
+function pathBelowMount(request: Request, options?: { readonly env?: object }): string {
+  return (options?.env as Env | undefined)?.mount?.path ?? getPath(request);
+}
+
+/** The longest path that gets a hint, characters. No route has a longer path. */
+const pathLengthMax = 2_000;
+
+/** The problem for an unknown path, with a similar path as a hint, or for a method that the path does not accept. */
+function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): Problem {
+  const { path, method } = c.req;
+  const prefix = prefixOf(c.env);
+  const takes = methodsAt(app, path);
+  if (takes.length > 0 && !takes.includes(method)) {
+    const allow = takes.join(", ");
+    return new Problem("method-not-allowed", `${prefix}${path} takes ${allow}.`, {
+      headers: { Allow: allow },
+    });
+  }
+  const nearby = candidates(path).find((other) => other !== path && methodsAt(app, other).length > 0);
+  const hint =
+    nearby === undefined ? `GET ${prefix}/openapi.json lists all routes.` : `Do you mean ${prefix}${nearby}?`;
+  return new Problem("route-not-found", `There is no ${prefix}${path}. ${hint}`);
+}
+
+/** Paths that the client may have meant, the most likely first. */
+function candidates(path: string): readonly string[] {
+  if (path.length > pathLengthMax) return [];
+  const bare = path.replace(/\/{2,}/g, "/").replace(/(.)\/$/, "$1");
+  const versioned = bare.replace(/^(\/v1)?(?=\/)/i, "/v1");
+  return [bare, bare.toLowerCase(), versioned, escaped(bare), escaped(versioned)];
+}
+
+/** A slash in a log's name is written %2F. */
+function escaped(path: string): string {
+  const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|consumers(?:\/[^/]*)?))?$/.exec(
+    path,
+  );
+  if (parts === null) return path;
+  const [, before = "", name = "", after = ""] = parts;
+  return `${before}${name.replaceAll("/", "%2F")}${after}`;
+}

@@ -1,0 +1,117 @@
+import { encodePart, type Head, type Part } from "../../../core/backup/parts.ts";
+import { decodeLogEntry } from "../../../core/log/entry-codec.ts";
+import type { ArchiveEntry } from "../../../core/log/types.ts";
+import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
+import type { QueryAnswer, Rows } from "../../../protocol/transport/requests.ts";
+import { askGroup, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+
+/** The most rows of one part. */
+export const partLimits = { bytesMax: 1_048_576, countMax: 5_000 };
+
+/**
+ * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A volume that was begun is still read
+ * to its end.
+ */
+const queriesMax = 900;
+
+/** Rows, their node, and the index up to which that node could give rows. */
+export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
+
+/**
+ * Reads the parts of one group from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
+ * has replaced. The group is complete once a page reaches its node's commit index. No page may come from a node that is behind
+ * the node of the previous page.
+ */
+export class BackupSource {
+  /** Each query has a deadline of its own. */
+  protected readonly context: () => Visit;
+  protected queries = 0;
+  /**
+   * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
+   * backup lacks those records, so it must contain that entry.
+   */
+  protected endMin = 0;
+
+  constructor(context: () => Visit) {
+    this.context = context;
+  }
+
+  /** The first page. It sees all that was acknowledged before. */
+  firstAfter(after: Index): Promise<RowsPage> {
+    return this.rowsAfter(after, newest);
+  }
+
+  protected rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
+    this.queries += 1;
+    return askGroup(this.context(), { kind: "rows", after, ...partLimits }, consistency);
+  }
+
+  /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
+  async *partsAfter(
+    after: Index,
+    first: RowsPage,
+    head: Pick<Head, "since" | "salvagedFrom">,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    yield encodePart({ kind: "head", cluster: this.context().cluster.name, ...head });
+    let reached = after;
+    let page = first;
+    for (;;) {
+      for await (const part of this.partsOf(page, reached)) {
+        yield encodePart(part);
+        if (part.kind === "rows") reached = part.upTo;
+        if (part.kind === "rows" && reached < page.index && this.queries >= queriesMax) return;
+      }
+      const endMin = Math.max(page.index, this.endMin);
+      if (reached === endMin) break;
+      page = await this.rowsAfter(reached, notOlderThan(endMin));
+    }
+    for await (const part of this.ending(page)) yield encodePart(part);
+  }
+
+  /** The parts after the last page. */
+  protected async *ending({ index, result: { slots } }: RowsPage): AsyncGenerator<Part, void, undefined> {
+    yield { kind: "end", index, at: this.context().api.world.now(), slots };
+  }
+
+  /**
+   * A page of rows. The records of a volume come just before its row. So a backup with the row always has the records too, and a
+   * fork's records come after the rows of its source.
+   */
+  protected async *partsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
+    const { entries, upTo, isArchived } = result;
+    let [reached, begin] = [after, 0];
+    for (const [at, entry] of entries.entries()) {
+      const archive = isArchived ? archiveIn(entry) : null;
+      if (archive === null) continue;
+      const earlier = entries.slice(begin, at);
+      const last = earlier.at(-1)?.index ?? reached;
+      if (last > reached) yield { kind: "rows", after: reached, upTo: last, entries: earlier };
+      yield* this.archived(archive, index);
+      yield { kind: "rows", after: last, upTo: entry.index, entries: [entry] };
+      [reached, begin] = [entry.index, at + 1];
+    }
+    if (reached < upTo) yield { kind: "rows", after: reached, upTo, entries: entries.slice(begin) };
+  }
+
+  /** The records of a volume. `index` is that of the page with its row. */
+  protected async *archived(
+    { log, volume }: ArchiveEntry,
+    index: Index,
+  ): AsyncGenerator<Part, void, undefined> {
+    const { from, until } = volume;
+    for (let next = from; next < until; ) {
+      this.queries += 1;
+      const query = { kind: "archived", log, from: next, until, bytesMax: partLimits.bytesMax } as const;
+      const answer = await askGroup(this.context(), query, notOlderThan(index));
+      const { result } = answer;
+      this.endMin = Math.max(this.endMin, answer.index);
+      if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };
+      next = result.next;
+    }
+  }
+}
+
+function archiveIn({ kind, data }: Entry): ArchiveEntry | null {
+  const logged = kind === "command" ? decodeLogEntry(data) : null;
+  return logged?.kind === "archive" ? logged : null;
+}

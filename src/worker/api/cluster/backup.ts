@@ -1,0 +1,84 @@
+import { BACKUPS_LOG } from "../../../core/log/limits.ts";
+import { isRefused } from "../../../core/log/outcome.ts";
+import { createCommand } from "../../../core/log/state.ts";
+import { toIndex } from "../../../core/raft/types.ts";
+import { groupQuery, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import { invalidParameter } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type { Visit } from "../../../routing/visit.ts";
+import { binary, queryWith, route } from "../../http/api-route.ts";
+import { callOf } from "../../http/app-env.ts";
+import { streamOf } from "../../reading/page-response.ts";
+import { BackupSource } from "./backup-source.ts";
+import { SalvageSource } from "./salvage-source.ts";
+import { reachGroup } from "./surveys.ts";
+import { groupWith } from "./survivors.ts";
+
+const backupType = "application/vnd.timberline.backup";
+
+const backupQuery = queryWith({
+  after: naturalParameter().default(0).openapi({
+    description: "Continues a backup that was cut off. Give the last index of its last whole part.",
+    default: 0,
+  }),
+  ...groupQuery,
+  salvage: z.enum(["true", "false"]).default("false").openapi({
+    description:
+      "If the group has no leader, read the surviving node with the newest log, up to its last index. That may lack acknowledged records, and have unacknowledged ones. Nothing is written.",
+  }),
+});
+
+/** `GET /v1/cluster/backup`. */
+export const backupCluster = route({
+  summary: "Back up a cluster",
+  description:
+    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several groups, an answer has one group, and the backup is all groups in their order: each begins at the slot where the one before it ends.",
+  allows: "admin",
+  problems: ["group-not-found"],
+  query: backupQuery,
+  responses: {
+    200: {
+      description: "The backup, or its rest. `timberline backup` and `timberline restore` know the format.",
+      content: { [backupType]: binary() },
+    },
+  },
+  async handle({ c, api, query, visit }) {
+    const after = toIndex(query.after);
+    const isSalvage = query.salvage === "true";
+    const at = await visit();
+    const cluster = isSalvage
+      ? await groupWith(at, query.group)
+      : (await reachGroup(at, query.group)).cluster;
+    const inGroup = (): Visit => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
+    const source = isSalvage ? new SalvageSource(inGroup) : new BackupSource(inGroup);
+    const first = await source.firstAfter(after);
+    if (after > first.index)
+      throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
+    const head =
+      source instanceof SalvageSource
+        ? { since: 0, salvagedFrom: source.from }
+        : { since: await firstBackupAt(inGroup()) };
+    return c.body(streamOf(source.partsAfter(after, first, head)), 200, {
+      "Content-Type": backupType,
+      "Cache-Control": "no-store",
+      "Timberline-Index": String(first.index),
+    });
+  },
+});
+
+/**
+ * The time of the group's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
+ * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
+ * keep the time of that log's creation. Each group has this log, so that no backup of a group needs another group.
+ * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
+ */
+async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
+  try {
+    const outcome = await api.router.command(call, cluster, createCommand(BACKUPS_LOG));
+    return isRefused(outcome) ? 0 : outcome.state.createdAt;
+  } catch (error) {
+    if (error instanceof Problem && error.kind === "storage-full") return 0;
+    throw error;
+  }
+}

@@ -1,0 +1,66 @@
+import { type Configuration, type Identity, isJoint, isMember } from "../../../core/raft/configuration.ts";
+import * as z from "../../../protocol/http/zod.ts";
+
+const ids = z.array(z.int());
+
+export const configurationExample = {
+  ...{ index: 0, state: "stable", voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
+  fault_tolerance: 1,
+};
+
+/** The members of a cluster, as its Raft log names them. */
+export const configurationOutput = z
+  .object({
+    index: z.int().describe("The index of its entry: the `expected_index` of the next change."),
+    state: z
+      .enum(["stable", "learning", "joint"])
+      .describe(
+        "`stable`: no change is under way; `learning`: new members receive the log; `joint`: the old and the new voters decide together.",
+      ),
+    voters: ids.describe("Voters elect the leader and commit entries. While `joint`, the new voters."),
+    outgoing: ids.describe("While `joint`: the old voters. A majority of them is needed too."),
+    learners: ids.describe("Learners become voters by themselves, together, once they have caught up."),
+    leaving: ids.describe("Voters that leave when the learners become voters."),
+    fault_tolerance: z
+      .int()
+      .describe(
+        "How many voters may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
+      ),
+    last_replacement: z
+      .object({
+        node: z.int().describe("The faulty member."),
+        fault: z.enum(["damaged", "storage-lost"]).describe("What that member said."),
+        by: z.int().describe("The new node, in the same region."),
+        state: z.enum(["running", "done", "failed"]).describe("After `failed`, the leader tries again."),
+        at: z.int().describe("When it began, ms since the epoch."),
+      })
+      .optional()
+      .describe("Only if a leader has ever replaced a member by itself: the last such replacement."),
+  })
+  .openapi("Configuration", { example: configurationExample });
+
+type ConfigurationOutput = z.infer<typeof configurationOutput>;
+
+type Placed = Pick<Identity, "configuration" | "configurationIndex">;
+
+export function configurationOf(placed: Placed): ConfigurationOutput {
+  const { configuration, configurationIndex: index } = placed;
+  const { voters, outgoing, learners, leaving } = configuration;
+  return {
+    index,
+    state: isJoint(configuration) ? "joint" : learners.length > 0 ? "learning" : "stable",
+    voters: [...voters],
+    outgoing: [...outgoing],
+    learners: [...learners],
+    leaving: [...leaving],
+    fault_tolerance: Math.floor((voters.length - 1) / 2),
+    ...replacementIn(configuration),
+  };
+}
+
+function replacementIn(configuration: Configuration): Pick<ConfigurationOutput, "last_replacement"> {
+  if (configuration.replacement === undefined) return {};
+  const { member: node, fault, by, timestamp: at } = configuration.replacement;
+  const state = !isMember(configuration, node) ? "done" : isMember(configuration, by) ? "running" : "failed";
+  return { last_replacement: { node, fault, by, state, at } };
+}

@@ -1,0 +1,124 @@
+import type { NodeId, Term } from "../../../core/raft/types.ts";
+import { groupQuery, nodeId, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import { validated } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { isLocal } from "../../../protocol/platform/env.ts";
+import type { Status } from "../../../protocol/transport/status.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
+import { nodeNotFound } from "../../../routing/refusal.ts";
+import { membersFound, statusOf } from "../../../routing/survey.ts";
+import { askGroup, leftMs, newest, type Visit } from "../../../routing/visit.ts";
+import { authorize } from "../../auth/auth.ts";
+import { json, queryWith, type Route, route } from "../../http/api-route.ts";
+import { visit } from "../../http/app-env.ts";
+import { queryOf } from "../../http/request-parts.ts";
+import { reachGroup, surveyGroup } from "./surveys.ts";
+
+/** The pause between two checks for the new leader, ms. */
+const pollMs = 50;
+/** The most attempts at one transfer. */
+const asksMax = 3;
+
+const leaderInput = z
+  .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
+  .openapi("LeaderInput", { example: { node: 2 } });
+
+export const leaderOutput = z
+  .object({
+    leader: z.int().describe("The member that leads."),
+    term: z.int().describe("Its term."),
+  })
+  .openapi("Leader", { example: { leader: 2, term: 2 } });
+
+/** `POST /v1/cluster/leader`: hands leadership to a member (thesis §3.10). */
+export const transferLeadership = route({
+  summary: "Transfer leadership",
+  description:
+    "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
+  allows: "admin",
+  problems: ["group-not-found", "node-not-found", "transfer-failed"],
+  query: queryWith(groupQuery),
+  body: leaderInput,
+  responses: { 200: json("It leads.", leaderOutput) },
+  handle: async ({ c, query, body, visit }) =>
+    c.json(await transfer(await reachGroup(await visit(), query.group), body.node)),
+});
+
+/**
+ * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again. There are few
+ * attempts, because a member that takes over and fails costs an election each time. Throws the problem `transfer-failed`,
+ * and the problems of `Router.toLeader`.
+ */
+async function transfer(at: Visit, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
+  const { api, call, cluster } = at;
+  const { router, world } = api;
+  const patienceMs = Number(call.env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
+  for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
+    await router.toLeader(call, cluster, { kind: "transfer", to });
+    const term = await termLed(at, to, Math.min(world.now() + patienceMs, call.deadline));
+    if (term !== null) return { leader: to, term };
+  }
+  throw new Problem("transfer-failed", `Node ${to} did not become the leader.`);
+}
+
+/** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
+async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number): Promise<Term | null> {
+  const { world, roster } = api;
+  while (world.now() < until) {
+    const member = roster.present(cluster).members.find((candidate) => candidate.id === id);
+    if (member === undefined) throw nodeNotFound(cluster.name, id);
+    // Asks only this member, because another member that hangs would delay the answer.
+    const status = await statusOf(call.nodes, member, until - world.now());
+    if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
+    await world.sleep(Math.min(pollMs, Math.max(0, until - world.now())));
+  }
+  return null;
+}
+
+/**
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the group of `?group=`. Only a local cluster has this route, and
+ * the document leaves it out. With `?erase=true` the node also loses its storage.
+ * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
+ */
+export const abortNode: Route = (routes, api, { method, path }) => {
+  const params = z.object({ id: nodeId.or(z.literal("leader")) });
+  const query = z.object({ ...groupQuery, erase: z.optional(z.literal("true")) });
+  routes.on(method, path, async (c) => {
+    if (!isLocal(c.env)) return c.notFound();
+    await authorize(c, "admin", "");
+    const { id } = validated(params, "path", c.req.param());
+    const { group, erase } = validated(query, "query", queryOf(c));
+    const at = await reachGroup(await visit(c, api, TIMEOUT_MS), group);
+    if (id === "leader") await keepAwake(at);
+    const seen = await surveyGroup(at);
+    const node = id === "leader" ? seen.leader?.identity.id : id;
+    if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
+    const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
+    if (member === undefined) throw nodeNotFound(at.cluster.name, node);
+    await at.call.nodes.abort(member, erase !== undefined);
+    if (id !== "leader" || seen.leader === null) return c.body(null, 204);
+    console.log(`Node ${node}, the leader, crashed.`);
+    const { identity, currentTerm: term } = await successor(at, seen.leader.currentTerm);
+    console.log(`Node ${identity.id} leads now, in term ${term}.`);
+    // The line end puts the next prompt of a terminal on a line of its own.
+    const told = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
+    return c.body(told, 200, { "Content-Type": "application/json" });
+  });
+};
+
+/** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
+async function keepAwake(at: Visit): Promise<void> {
+  const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
+  for (let asked = 0; asked < 2; asked += 1) await askGroup(at, query, newest);
+}
+
+/** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
+async function successor(at: Visit, term: Term): Promise<Status> {
+  while (leftMs(at) > 0) {
+    const { leader } = await surveyGroup(at);
+    if (leader !== null && leader.currentTerm > term) return leader;
+    await at.api.world.sleep(pollMs);
+  }
+  throw new Problem("no-leader", "The leader crashed, and there is no other yet.");
+}

@@ -1,0 +1,193 @@
+import { type Configuration, isMember } from "../../../core/raft/configuration.ts";
+import type { MembersChange } from "../../../core/raft/membership.ts";
+import { type NodeId, toIndex } from "../../../core/raft/types.ts";
+import { groupQuery, nodeIds } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
+import { leaveSigns, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
+import { type Cluster, inIdentity, NODES_MAX } from "../../../routing/cluster.ts";
+import { assertWithin } from "../../../routing/jurisdiction.ts";
+import { nodeNotFound } from "../../../routing/refusal.ts";
+import { regions } from "../../../routing/regions.ts";
+import { leftMs, type Visit } from "../../../routing/visit.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { reachGroup } from "./surveys.ts";
+
+const placeInput = z.strictObject({ region: z.enum(regions) });
+
+const membersInput = z
+  .strictObject({
+    add: z
+      .array(placeInput)
+      .max(NODES_MAX)
+      .default([])
+      .describe("New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions."),
+    remove: nodeIds(NODES_MAX).default([]).describe("Numbers of members."),
+    expected_index: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        "Only if `configuration.index` is this, so that a repeated request changes the members only once.",
+      ),
+  })
+  .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
+  .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
+
+export const membersOutput = z
+  .object({
+    configuration: configurationOutput,
+    added: z.array(z.int()).describe("The numbers of the new nodes, in the order of the request."),
+  })
+  .openapi("Members", {
+    example: {
+      configuration: { ...configurationExample, index: 12, state: "learning", learners: [4], leaving: [1] },
+      added: [4],
+    },
+  });
+
+const problems = [
+  "group-not-found",
+  "node-not-found",
+  "members-change-under-way",
+  "stale-configuration",
+  "cluster-size",
+  "cluster-incomplete",
+  "node-lost",
+  "unavailable",
+  "members-silent",
+] as const;
+const responses = {
+  200: json("It is done.", membersOutput),
+  202: json(
+    "Its first step is committed. The others follow by themselves, and show in the status.",
+    membersOutput,
+  ),
+};
+
+/** `POST /v1/cluster/members` (paper §6). */
+export const changeMembers = route({
+  summary: "Add, remove or replace members",
+  description:
+    "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters. To end a change that makes no progress, remove its new nodes.",
+  allows: "admin",
+  problems,
+  query: queryWith(groupQuery),
+  body: membersInput,
+  responses,
+  handle: async ({ query, body, visit }) => change(await reachGroup(await visit(), query.group), body),
+});
+
+/** The pause between two attempts to change the members, ms. */
+const retryMs = 50;
+
+type AskedChange = z.infer<typeof membersInput>;
+
+/** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
+async function change(at: Visit, asked: AskedChange): Promise<Response> {
+  const places = asked.add.map(({ region }) => region);
+  assertWithin(at.call.env, places, "The body", "invalid-body");
+  for (;;) {
+    const { answer, added } = await attempt(at, asked);
+    if (answer.kind === "members") {
+      const configuration = configurationOf(answer);
+      const output: z.infer<typeof membersOutput> = { configuration, added };
+      return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
+    }
+    if (leftMs(at) <= retryMs || !passes(answer, asked)) throw refusalProblem(at.cluster, asked, answer);
+    await at.api.world.sleep(retryMs);
+  }
+}
+
+/**
+ * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and
+ * stay silent. Then the leader is asked for the change, on the condition that the configuration is still the one that the new
+ * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
+ */
+async function attempt(
+  at: Visit,
+  asked: AskedChange,
+): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
+  const { api, call, cluster } = at;
+  const send = (change: MembersChange) => api.router.toLeader(call, cluster, { kind: "members", change });
+  const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
+  // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
+  const before = await send({ add: [], remove: [], expectedIndex });
+  if (before.kind !== "members-refused") throw new Error("a node accepted an empty change");
+  if (before.reason !== "empty-change") return { answer: before, added: [] };
+  assertSize(before.configuration, asked);
+  const incomplete =
+    "Not all new nodes could be reached. No member was changed: send the same request again.";
+  const group = api.roster.exact(cluster);
+  const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: group }, before, asked), incomplete);
+  await leaveSigns(call.nodes, group, before, add);
+  const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
+  return { answer, added: add.map(({ id }) => id) };
+}
+
+/** Whether the leader will soon answer differently. */
+function passes({ reason }: MembersRefused, { expected_index }: AskedChange): boolean {
+  return reason === "not-ready" || (reason === "stale-configuration" && expected_index === undefined);
+}
+
+function assertSize({ voters, learners }: Configuration, { add, remove }: AskedChange): void {
+  const staying = [...voters, ...learners].filter((id) => !remove.includes(id)).length;
+  const size = staying + add.length;
+  if (size < 1 || size > NODES_MAX) throw clusterSize(size);
+}
+
+/**
+ * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
+ */
+async function setUpEach(
+  { call: { nodes }, cluster: { name: cluster, regions, groups } }: Visit,
+  { configuration, configurationIndex }: MembersRefused,
+  { add }: AskedChange,
+): Promise<readonly NodeAddress[]> {
+  const added: NodeAddress[] = [];
+  let id = configuration.nextId;
+  for (const { region } of add) {
+    const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
+    while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
+    await startPrepared(nodes, { cluster, id, region });
+    added.push({ cluster, id, region });
+    id++;
+  }
+  return added;
+}
+
+function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRefused): Problem {
+  const configuration = configurationOf(refused);
+  switch (refused.reason) {
+    case "not-ready":
+      return new Problem("unavailable", "The leader has only just begun its term, or woken up.");
+    case "change-under-way":
+      return new Problem("members-change-under-way", "Another change of the members is under way.", {
+        members: { configuration },
+      });
+    case "used-id":
+      throw new Error("a number of the leader's own choice was used before");
+    case "stale-configuration": {
+      const detail = `The configuration in force has the index ${refused.configurationIndex}.`;
+      return new Problem("stale-configuration", detail, { members: { configuration } });
+    }
+    case "no-such-member": {
+      const stranger = asked.remove.find((id) => !isMember(refused.configuration, id)) ?? 0;
+      return nodeNotFound(cluster.name, stranger);
+    }
+    case "no-quorum":
+      return new Problem(
+        "members-silent",
+        "No majority of the voters that would be left has answered recently.",
+      );
+    case "empty-change":
+      return clusterSize(0);
+  }
+}
+
+function clusterSize(size: number): Problem {
+  const detail = `The cluster would have ${size} members; it can have 1 to ${NODES_MAX}.`;
+  return new Problem("cluster-size", detail, { members: { members_max: NODES_MAX } });
+}

@@ -1,0 +1,44 @@
+import { clusterName } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { reachingAll } from "../../../routing/bootstrap.ts";
+import { clusterOf } from "../../../routing/cluster.ts";
+import * as purging from "../../../routing/purge.ts";
+import { leftMs } from "../../../routing/visit.ts";
+import { json, route } from "../../http/api-route.ts";
+
+const purgeInput = z
+  .strictObject({ name: clusterName })
+  .openapi("PurgeInput", { example: { name: "before-the-restore" } });
+
+export const purgeOutput = z
+  .object({
+    groups: z.array(z.string()).describe("The ids of the groups that had nodes."),
+    nodes: z.int().describe("How many nodes were erased."),
+    volumes: z.int().describe("How many objects were deleted from the archive."),
+  })
+  .openapi("Purged", {
+    description: "What this request has erased.",
+    example: { groups: ["0", "8"], nodes: 6, volumes: 120 },
+  });
+
+/** `POST /v1/cluster/purge`. */
+export const purgeCluster = route({
+  summary: "Erase an earlier cluster",
+  description:
+    "Erases all objects and the archive of a cluster that `CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
+  allows: "admin",
+  problems: ["cluster-in-use", "cluster-incomplete"],
+  body: purgeInput,
+  responses: { 200: json("Nothing is left of it.", purgeOutput) },
+  async handle({ c, body: { name }, visit }) {
+    const at = await visit();
+    if (name === at.cluster.name)
+      throw new Problem(
+        "cluster-in-use",
+        `${name} is the cluster that this Worker serves. Nothing was erased.`,
+      );
+    const purged = purging.purgeCluster(at.call, clusterOf(name, at.cluster.regions));
+    return c.json(await reachingAll(leftMs(at), purged, `Not all of ${name} is erased yet. Purge it again.`));
+  },
+});

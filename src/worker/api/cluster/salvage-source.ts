@@ -1,0 +1,156 @@
+import type { Loss, Part, SalvagedFrom } from "../../../core/backup/parts.ts";
+import { nameOf } from "../../../core/log/archive.ts";
+import { firstSlotsOf, type Slots } from "../../../core/log/slot.ts";
+import type { ArchiveEntry } from "../../../core/log/types.ts";
+import { votersIn } from "../../../core/raft/configuration.ts";
+import { type Index, type NodeId, toIndex } from "../../../core/raft/types.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
+import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../../../protocol/transport/salvage.ts";
+import type { Status } from "../../../protocol/transport/status.ts";
+import { type Freshness, newest } from "../../../routing/visit.ts";
+import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
+import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
+
+/**
+ * Reads the parts of one group for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
+ *
+ * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation could spoil the rows that
+ * were read. A truncation changes the log's last term, so each page must have the last term of the first one.
+ */
+export class SalvageSource extends BackupSource {
+  #survivors: Survivors = { nodes: [], silent: [] };
+  #isLed = true;
+  /** The node of the last page. */
+  #node: NodeId = 0;
+  /** The survivor's last answer. */
+  #last: Salvaged | null = null;
+
+  /** Null: the group has a leader, or no node has a log. */
+  get #survivor(): Status | null {
+    return this.#survivors.nodes[0] ?? null;
+  }
+
+  /** Where the rows come from. Call `firstAfter` first. */
+  get from(): SalvagedFrom {
+    if (this.#survivor === null) return this.#isLed ? "leader" : "nobody";
+    return { node: this.#survivor.identity.id, lastTerm: this.#survivor.lastTerm };
+  }
+
+  override async firstAfter(after: Index): Promise<RowsPage> {
+    try {
+      return await super.firstAfter(after);
+    } catch (error) {
+      if (!(error instanceof Problem) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
+    }
+    this.#isLed = false;
+    this.#survivors = await survivorsOf(this.context());
+    return super.firstAfter(after);
+  }
+
+  /** The slots that the group would have without any split of its own. */
+  get #firstSlots(): Slots {
+    const { api, cluster } = this.context();
+    const { groups } = this.#survivor?.identity ?? api.roster.exact(cluster);
+    return firstSlotsOf({ cluster: cluster.name, groups: groups ?? 1 });
+  }
+
+  protected override async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
+    if (this.#isLed) {
+      const page = await super.rowsAfter(after, consistency);
+      this.#node = page.node;
+      return page;
+    }
+    if (this.#survivor !== null) {
+      this.#node = this.#survivor.identity.id;
+      this.#last = await this.#ask({ kind: "salvage", after, ...partLimits });
+      if (this.#last.lastTerm !== this.#survivor.lastTerm) throw this.#changed();
+      this.#last = await this.#completed(this.#last);
+    }
+    const { entries = [], upTo = toIndex(0), lastIndex: index = toIndex(0) } = this.#last ?? {};
+    const result = { kind: "rows", entries, upTo, isArchived: true, slots: this.#firstSlots } as const;
+    return { result, index, node: this.#node };
+  }
+
+  /** A page whose damaged row is read from another survivor, if one is sure to have the same entry (Log Matching, paper §5.3). */
+  async #completed(page: Salvaged): Promise<Salvaged> {
+    if (page.damaged === null) return page;
+    const { index } = page.damaged;
+    const request = { kind: "salvage", after: toIndex(index - 1), bytesMax: 0, countMax: 1 } as const;
+    for (const { identity, commitIndex } of this.#survivors.nodes.slice(1)) {
+      const other = await this.#ask(request, identity.id);
+      const isSame = commitIndex >= index || (other.lastTerm === page.lastTerm && other.lastIndex >= index);
+      const copy = other.entries.find((entry) => entry.index === index);
+      if (isSame && copy !== undefined) return { ...page, entries: [...page.entries, copy], damaged: null };
+    }
+    return page;
+  }
+
+  #changed(): Problem {
+    return new Problem(
+      "no-leader",
+      `The log of ${this.context().cluster.name}/${this.#node} has changed. Ask again.`,
+    );
+  }
+
+  #ask<R extends SalvageRequest | SalvagePartRequest>(request: R, node = this.#node): Promise<DoneAnswer<R>> {
+    const { api, call, cluster } = this.context();
+    this.queries += 1;
+    return api.router.toNode(call, cluster, node, request);
+  }
+
+  protected override async *partsOf(page: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
+    const damaged = this.#last?.damaged;
+    // A download goes on after its last rows, so the loss must come before them.
+    if (damaged) yield { kind: "loss", cause: "damaged-row", at: damaged.index, log: damaged.log };
+    yield* super.partsOf(page, after);
+  }
+
+  /** A volume may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless the trim follows. */
+  protected override async *archived(
+    { log, volume }: ArchiveEntry,
+    index: Index,
+  ): AsyncGenerator<Part, void, undefined> {
+    let offset = 0;
+    let isWhole = true;
+    for (const part of volume.parts) {
+      const { entries } = await this.#ask({ kind: "salvage-part", name: nameOf(log, volume), offset, part });
+      if (entries === null) isWhole = false;
+      else yield { kind: "archived", entries };
+      offset += part.length;
+    }
+    if (!isWhole && this.#isLed) this.endMin = (await this.rowsAfter(index, newest)).index;
+  }
+
+  protected override async *ending(page: RowsPage): AsyncGenerator<Part, void, undefined> {
+    const { slots } = page.result;
+    const until = await (this.#isLed ? this.#endWithLeader(page) : this.#endWithoutLeader());
+    const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, log: null });
+    if (this.#last?.isPartial) yield loss("partial-snapshot", page.index);
+    if (this.#isLed && until > slots.until) yield loss("lost-split", slots.until);
+    for (const { at, isSplit } of this.#last?.splits ?? [])
+      if (isSplit && at > slots.from && at < until) yield loss("lost-split", at);
+    for (const id of this.#survivors.silent) yield loss("silent-node", id);
+    yield* super.ending({ ...page, result: { ...page.result, slots: { ...slots, until } } });
+  }
+
+  /** The slots of a split come back if the new group is lost before the release. The node of the last page knows all earlier steps. */
+  async #endWithLeader({ index, result: { slots } }: RowsPage): Promise<number> {
+    if (slots.until === this.#firstSlots.until) return slots.until;
+    const { splits } = await this.#ask({ kind: "salvage", after: index, bytesMax: 0, countMax: 1 });
+    if (splits === null) throw this.#changed();
+    return endOfSlots(
+      this.context(),
+      this.#firstSlots,
+      splits.filter(({ at }) => at >= slots.until),
+    );
+  }
+
+  #endWithoutLeader(): Promise<number> {
+    const at = this.context();
+    const voters = this.#survivor === null ? at.cluster.members : votersIn(this.#survivor.configuration);
+    const possible = possibleSplits(voters.map(({ region }) => region));
+    const splits = new Map([...possible, ...(this.#last?.splits ?? [])].map((split) => [split.at, split]));
+    return endOfSlots(at, this.#firstSlots, [...splits.values()]);
+  }
+}

@@ -1,0 +1,371 @@
+import { groupIdOf } from "../../../core/log/slot.ts";
+import { partOf } from "../../../core/raft/configuration.ts";
+import { groupQuery } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
+import { delaysIn } from "../../../protocol/transport/deliverer.ts";
+import type { NodeAddress } from "../../../protocol/transport/requests.ts";
+import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
+import { hedgeMsOf } from "../../../routing/hedging.ts";
+import { deliverersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
+import { membersFound, type Survey } from "../../../routing/survey.ts";
+import { leftMs, type Visit } from "../../../routing/visit.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
+import { growthOf, growthOutput } from "./splits.ts";
+import { unhealthyOf, unhealthyOutput } from "./subscription-health.ts";
+import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
+
+/** How long the answer about subscriptions may take, ms. */
+const subscriptionsMsMax = 2_000;
+
+type StatusOutput = z.infer<typeof statusOutput>;
+
+/**
+ * Asks all members of the group with this id, or else of all groups. Throws the problems `group-not-found` and
+ * `cluster-not-found`.
+ */
+async function statusOf(given: Visit, id: string | undefined): Promise<StatusOutput> {
+  // An operator asks most often while a region hangs.
+  const graceMs = 1.5 * hedgeMsOf(given.call.env);
+  const at = { ...given, call: { ...given.call, graceMs } };
+  const { api, call, cluster } = at;
+  const [surveyed, delays] = await Promise.all([
+    id === undefined ? surveyGroups(at) : surveyOnly(at, id),
+    delaysIn(deliverersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
+  ]);
+  const [shown] = surveyed;
+  const { statuses, leader } = shown.seen;
+  const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
+  assertBootstrapped(surveyed);
+  const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
+  const { configuration, members, ...state } = stateOf(shown);
+  const jurisdiction = jurisdictionOf(call.env);
+  return {
+    name: cluster.name,
+    ...(jurisdiction && { jurisdiction }),
+    ...(api.roster.hasSeveral(cluster) && { group: groupIdOf(shown.group.name) }),
+    ...state,
+    ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
+    unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),
+    follows_writers: leader?.followsWriters ?? false,
+    last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
+    configuration,
+    members,
+    ...(surveyed.length > 1 && { groups: surveyed.map(summaryOf) }),
+  };
+}
+
+async function surveyOnly(at: Visit, id: string): Promise<readonly [Surveyed]> {
+  const there = await reachGroup(at, id);
+  return [{ group: there.cluster, seen: await surveyGroup(there) }];
+}
+
+function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
+  const { statuses, leader, configuration, configurationIndex } = surveyed.seen;
+  return {
+    leader: leader?.identity.id ?? null,
+    term: Math.max(0, ...statuses.map(({ currentTerm }) => currentTerm)),
+    commit_index: Math.max(0, ...statuses.map(({ commitIndex }) => commitIndex)),
+    asleep:
+      leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
+    storage_full: leader?.measures?.storageIsFull ?? false,
+    ...(surveyed.seen.emptiness === "lost" && { storage_lost: true }),
+    ...growthOf(surveyed.seen),
+    configuration: configuration && configurationOf({ configuration, configurationIndex }),
+    members: membersSeen(surveyed),
+  };
+}
+
+/** The facts of a member that can show trouble. The summary of a group has only these. */
+const signs = [
+  "error",
+  "clock",
+  "lag",
+  "storage_bytes",
+  "storage_limit_bytes",
+  "storage_exhausted",
+  "damage",
+  "corrupt_entries",
+  "archive_failing",
+] as const;
+
+function summaryOf(surveyed: Surveyed): GroupOutput {
+  const { members, ...others } = stateOf(surveyed);
+  const brief = members.map(({ id, region, part, state, ...facts }) => ({
+    ...{ id, region, part, state },
+    ...Object.fromEntries(signs.map((name) => [name, facts[name]])),
+  }));
+  return { id: groupIdOf(surveyed.group.name), ...others, members: brief };
+}
+
+/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
+export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
+  if (surveyed.every(({ seen }) => seen.emptiness === "new"))
+    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
+}
+
+/** The state of each member. */
+export const membersSeen = ({ group, seen }: Surveyed): Member[] =>
+  membersFound(seen, group).map((member) => memberOf(member, seen));
+
+function memberOf({ id, region }: NodeAddress, { found, errors, leader, configuration }: Survey): Member {
+  const part = configuration === null ? "voter" : partOf(configuration, id);
+  const status = found.get(id) ?? "unreachable";
+  // What the leader knew of this member's log is no longer true.
+  if (status === "absent" || (status !== "unreachable" && hasGivenUp(status)))
+    return { id, region, part, state: "absent" };
+  const own = status === "unreachable" ? undefined : status;
+  const peer = leader?.peers.find((candidate) => candidate.id === id);
+  const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
+  const state = own
+    ? { state: own.damage === undefined ? own.phase : "damaged" }
+    : { state: "unreachable", error: errors.get(id)?.message };
+  return { id, region, part, ...state, ...Object.fromEntries(facts) };
+}
+
+/** Whether a node of a new group will never be born. It has removed its rows, so it is as good as one without storage. */
+const hasGivenUp = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
+
+/** The reports about one member: its own, and the leader's view of it. Either may be missing. */
+interface Reports {
+  readonly own: Status | undefined;
+  readonly peer: PeerStatus | undefined;
+  readonly leader: Status | null;
+}
+
+function fact<S extends z.ZodType>(
+  type: S,
+  help: string,
+  read: (reports: Reports) => z.infer<S> | undefined,
+) {
+  return { schema: type.optional().describe(help), help, read };
+}
+
+/** A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered yet. */
+const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
+  peer?.matchIndex === 0 && peer.mode === "probe" && peer.part !== "learner" ? undefined : peer;
+
+/**
+ * What is reported of a member: the type, the meaning and the source of each field. This table gives the JSON, its
+ * schema and its documentation, and the help of the metrics. A test keeps the client's `ClusterMember` equal to it.
+ */
+export const memberFacts = {
+  role: fact(
+    z.enum(["follower", "pre-candidate", "candidate", "leader"]),
+    "Its role in Raft.",
+    ({ own }) => own?.role,
+  ),
+  asleep: fact(z.boolean(), "Whether it sleeps until it is needed.", ({ own }) => own?.asleep),
+  term: fact(z.int(), "Its term.", ({ own }) => own?.currentTerm),
+  commit_index: fact(z.int(), "The last entry that it knows to be committed.", ({ own }) => own?.commitIndex),
+  last_index: fact(z.int(), "Its last entry.", ({ own }) => own?.lastIndex),
+  last_term: fact(
+    z.int(),
+    "The term of its last entry. The newest log has the highest last term, and then the highest last index.",
+    ({ own }) => own?.lastTerm,
+  ),
+  snapshot_index: fact(z.int(), "Its log is compacted up to this entry.", ({ own }) => own?.snapshotIndex),
+  format: fact(
+    z.int(),
+    "The newest format of entries that it understands. An older version has a lower one.",
+    ({ own }) => own?.format,
+  ),
+  clock: fact(
+    z.int(),
+    "Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's clock.",
+    ({ own }) => own?.clock,
+  ),
+  counters: fact(
+    z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
+    "Alarms rung, calls to peers made and rows written since its object started.",
+    ({ own }) => own?.counters,
+  ),
+
+  requests: fact(z.int(), "Requests under way in it.", ({ own }) => own?.load.requests),
+  waiting_readers: fact(
+    z.int(),
+    "Reads that wait in it: for a majority, a commit, or the next record.",
+    ({ own }) => own?.load.readers,
+  ),
+  queued_bytes: fact(z.int(), "Bytes of its unanswered commands.", ({ own }) => own?.load.queuedBytes),
+  uncommitted_bytes: fact(
+    z.int(),
+    "Bytes that it has proposed as the leader, and not committed yet.",
+    ({ own }) => own?.load.uncommittedBytes,
+  ),
+
+  storage_bytes: fact(z.int(), "The size of its database.", ({ own }) => own?.measures?.storageBytes),
+  storage_limit_bytes: fact(
+    z.int(),
+    "At this size of its database, the cluster takes no more records and logs.",
+    ({ own }) => own?.measures?.storageLimitBytes,
+  ),
+  storage_dead_bytes: fact(
+    z.int(),
+    "About how many of its bytes are trimmed or deleted, and will be removed soon.",
+    ({ own }) => own?.measures?.storageDeadBytes,
+  ),
+  storage_exhausted: fact(
+    z.boolean(),
+    "Whether the platform has no more room for it, even below its limit.",
+    ({ own }) => own?.measures?.storageIsExhausted,
+  ),
+  damage: fact(z.string(), "Why it is `damaged`.", ({ own }) => own?.damage),
+  corrupt_entries: fact(
+    z.int(),
+    "Entries that arrived damaged and were dropped, since its object started.",
+    ({ own }) => own?.corruptEntries,
+  ),
+  archive_failing: fact(
+    z.boolean(),
+    "Whether one of its calls to the archive failed within the last minute.",
+    ({ own }) => own?.measures?.archiveIsFailing,
+  ),
+
+  match_index: fact(
+    z.int(),
+    "Its log matches the leader's up to this entry.",
+    ({ peer }) => known(peer)?.matchIndex,
+  ),
+  lag: fact(z.int(), "Entries that it lacks, as the leader sees it.", ({ peer }) => known(peer)?.lag),
+  caught_up: fact(z.boolean(), "Only for a learner: whether it keeps up with new entries.", ({ peer }) =>
+    peer?.part === "learner" ? peer.caughtUp : undefined,
+  ),
+  mode: fact(
+    z.enum(["probe", "replicate", "snapshot"]).nullable(),
+    "How the leader sends to it: probes, entries, or a snapshot. Null for the leader.",
+    ({ peer }) => peer?.mode,
+  ),
+  silent_ms: fact(
+    z.number().nullable(),
+    "The time since its last answer to the leader. Null for the leader.",
+    ({ peer }) => peer?.silentMs,
+  ),
+  round_trip_ms: fact(
+    z.number(),
+    "The shortest of the leader's last 16 calls to it. Missing if the last call got no answer.",
+    ({ peer, leader }) => peer && leader?.measures?.roundTripsMs?.[peer.id],
+  ),
+  append_share: fact(
+    z.number().min(0).max(1),
+    "The share of the recent appends that entered near it.",
+    ({ peer }) => peer?.appendShare,
+  ),
+};
+
+const factSchemas = Object.fromEntries(
+  Object.entries(memberFacts).map(([name, { schema }]) => [name, schema]),
+) as { [Name in keyof typeof memberFacts]: (typeof memberFacts)[Name]["schema"] };
+
+const memberOutput = z
+  .object({
+    id: z.int().describe("The member's number. It is never used again."),
+    region: z.string().describe("Its location hint."),
+    part: z
+      .enum(["voter", "learner", "outgoing"])
+      .describe(
+        "`learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete.",
+      ),
+    state: z
+      .enum(["started", "prepared", "absent", "damaged", "unreachable"])
+      .describe(
+        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it. `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.",
+      ),
+    error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
+    ...factSchemas,
+  })
+  .openapi("Member", {
+    description: "A member, as it and the leader report it. What is not known is left out.",
+  });
+
+export type Member = z.infer<typeof memberOutput>;
+
+const groupOutput = z
+  .object({
+    id: z.string().describe("The group's id."),
+    leader: z.int().nullable().describe("The node that leads in the newest term, if one reports that."),
+    term: z.int().describe("The newest term that a node knows."),
+    commit_index: z.int().describe("The highest commit index that a node knows."),
+    asleep: z.boolean().describe("The leader and all members that answer sleep, with the same log."),
+    storage_full: z
+      .boolean()
+      .describe("The leader refuses records and logs, because a member has no room for them."),
+    storage_lost: z
+      .literal(true)
+      .optional()
+      .describe("Only if all nodes have lost their storage. The group never serves again."),
+    ...growthOutput.shape,
+    configuration: configurationOutput
+      .or(z.null())
+      .describe("The newest known configuration; null if no node can be reached."),
+    members: z.array(memberOutput).describe("Its members, with only the facts that can show trouble."),
+  })
+  .openapi("GroupSummary");
+
+type GroupOutput = z.infer<typeof groupOutput>;
+
+export const statusOutput = z
+  .object({
+    name: z.string().describe("The cluster's name."),
+    jurisdiction: z
+      .enum(["eu", "us"])
+      .optional()
+      .describe("Only if it has one: its Durable Objects run and store their data only there."),
+    group: z
+      .string()
+      .optional()
+      .describe("Only with several groups: the group whose nodes this status shows."),
+    ...groupOutput.omit({ id: true, configuration: true, members: true }).shape,
+    account_limit: z
+      .object({
+        name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
+        until: z.int().nullable().describe("Its end, ms since the epoch; null: not known."),
+        detail: z.string().describe("The limit in words."),
+      })
+      .optional()
+      .describe("The limit of the Cloudflare account that keeps nodes from answering."),
+    unhealthy_subscriptions: unhealthyOutput,
+    configuration: groupOutput.shape.configuration,
+    follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
+    last_transfer: z
+      .object({
+        to: z.int().describe("The node that is to lead."),
+        cause: z
+          .enum(["writers", "request"])
+          .describe("`writers`: most appends entered near that node. `request`: someone asked for it."),
+        at: z.int().describe("When it began, ms since the epoch."),
+      })
+      .nullable()
+      .describe("The last transfer of leadership that a running node remembers. It may have failed."),
+    members: z.array(memberOutput).describe("The state of each member."),
+    groups: z
+      .array(groupOutput)
+      .optional()
+      .describe("Only with several groups, and if the request names none: a summary of each group."),
+  })
+  .openapi("ClusterStatus", {
+    example: {
+      ...{ name: "main", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
+      ...{ unhealthy_subscriptions: [], follows_writers: true, last_transfer: null },
+      configuration: configurationExample,
+      members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
+    },
+  });
+
+/** `GET /v1/cluster`. */
+export const clusterStatus = route({
+  summary: "The status of the cluster",
+  allows: "read",
+  problems: ["cluster-not-found", "group-not-found"],
+  query: queryWith({
+    group: groupQuery.group.unwrap().optional().openapi({
+      description:
+        "Only for a cluster with several groups: show only the group with this id. Without it, the status shows the first group, and a summary of each group.",
+      example: "8",
+    }),
+  }),
+  responses: { 200: json("Its status.", statusOutput) },
+  handle: async ({ c, query, visit }) => c.json(await statusOf(await visit(), query.group)),
+});

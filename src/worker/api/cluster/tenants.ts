@@ -1,0 +1,269 @@
+import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/documents.ts";
+import { TENANTS_LOG } from "../../../core/log/limits.ts";
+import { firstSlotOf, groupIdOf } from "../../../core/log/slot.ts";
+import { createCommand } from "../../../core/log/state.ts";
+import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
+import { logPrefix } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { ownersIn } from "../../../protocol/transport/deliverer.ts";
+import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
+import type { TenantMeasures } from "../../../protocol/transport/status.ts";
+import { deliverersOf } from "../../../routing/jurisdiction.ts";
+import {
+  ask,
+  askGroup,
+  carryOut,
+  type Freshness,
+  inEachGroup,
+  newest,
+  notOlderThan,
+  type Visit,
+} from "../../../routing/visit.ts";
+import { authorize } from "../../auth/auth.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
+import { countGroups, surveyGroups } from "./surveys.ts";
+
+/** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
+const pageMax = 20;
+
+/** How long the members and the deliverer may take to report on the tenants, ms. */
+const seenMs = 2_000;
+
+const tenantParams = z.object({
+  prefix: logPrefix.openapi({
+    description: "The prefix of its tokens; a slash in it is written %2F.",
+    example: "acme:",
+  }),
+});
+
+const count = (description: string) => z.int().describe(description);
+
+const example = {
+  prefix: "acme:",
+  limits: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
+  ...{ logs: 3, bytes: 52_480, complete: true, subscriptions: 1 },
+  activity: { work_ms: 412, requests: 2, waiting: 0, sockets: 5 },
+};
+
+const tenantOutput = z
+  .object({
+    prefix: z.string().describe("The prefix of its tokens. Empty: the tokens for all logs."),
+    limits: limitsJson,
+    logs: count("Logs whose names begin with the prefix."),
+    bytes: count("What these logs hold, as `limits.bytes` counts it."),
+    complete: z.boolean().describe("False: it has more logs than were counted."),
+    subscriptions: z.int().nullable().describe("Its subscriptions; null: not known now."),
+    activity: z
+      .object({
+        work_ms: count("The estimated processor time of its work since the nodes last started."),
+        requests: count("Its requests under way."),
+        waiting: count("Its work that waits because it has used its share of a node's time."),
+        sockets: count("Its WebSockets and event streams."),
+      })
+      .nullable()
+      .describe(
+        "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, or if the token is not for all logs.",
+      ),
+  })
+  .openapi("Tenant", { example });
+
+type TenantOutput = z.infer<typeof tenantOutput>;
+
+const tenantsOutput = z
+  .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
+  .openapi("Tenants", { example: { tenants: [example], cursor: null } });
+
+/** `GET /v1/cluster/tenants`. */
+export const listTenants = route({
+  summary: "Who uses what",
+  description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
+  allows: "read",
+  query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
+  responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
+  async handle({ c, query: { cursor: after = null }, visit }) {
+    const at = await visit();
+    const stored = { kind: "documents", name: TENANTS_LOG, prefix: "", after, limit: pageMax + 1 } as const;
+    const { result } = await ask(at, stored, newest);
+    const documents = result.kind === "documents" ? result.documents : [];
+    const seen = await seenBy(at, true);
+    const active = [...seen.measures.map(({ tenant }) => tenant), ...(seen.owners?.keys() ?? [])];
+    const all = [...new Set([...active, ...documents.map(({ key }) => key)])]
+      .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
+      .sort();
+    const limited = documents.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
+    const page = all.slice(0, pageMax);
+    const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
+    const tenants = (await holdingsOf(at, shown, newest)).map((held) => tenantOf(held, seen));
+    return c.json({ tenants, cursor: all.length > pageMax ? cursorOf(page.at(-1) ?? "") : null });
+  },
+});
+
+/** `GET …/tenants/{prefix}`. */
+export const getTenant = route({
+  summary: "What a tenant uses, and its stored limits",
+  description:
+    "A tenant may ask this about itself. The limits of a shorter prefix and the limits in a token hold too.",
+  allows: (c) => authorize(c, "read", c.req.param("prefix") ?? ""),
+  security: [{ bearer: ["read"] }],
+  params: tenantParams,
+  responses: { 200: json("The tenant.", tenantOutput) },
+  async handle({ c, params, grant, visit }) {
+    const at = await visit();
+    const holdings = await holdingsOf(at, [params.prefix], newest);
+    const seen = await seenBy(at, grant.prefix === "");
+    return c.json(holdings.map((held) => tenantOf(held, seen))[0]);
+  },
+});
+
+/** `PUT …/tenants/{prefix}/limits`. */
+export const limitTenant = route({
+  summary: "Set the limits of a tenant",
+  description:
+    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already. If the cluster has several groups, each one stores the limits and keeps to them alone. After a failure, send the same request again.",
+  allows: "admin",
+  problems: ["storage-full", "cluster-incomplete"],
+  params: tenantParams,
+  body: limitsJson,
+  responses: { 200: json("Its limits now.", limitsJson) },
+  async handle({ c, params: { prefix }, body, visit }) {
+    await storeLimits(await visit(), prefix, encodeLimits(limitsIn(body)));
+    return c.json(body);
+  },
+});
+
+/** Stores a tenant's limits in every group. A group that fails does not keep the others from storing them. */
+async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<void> {
+  // Otherwise a new isolate asks the first group first, which takes all the time if that group has no leader.
+  if (at.cluster.groups > 1) await countGroups(at);
+  const results = await inEachGroup(at, async (group) => {
+    try {
+      await storeIn(group, key, value);
+      return [];
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+      return [{ id: groupIdOf(group.cluster.name), problem }];
+    }
+  });
+  const failed = results.flat();
+  const problem = failed[0]?.problem;
+  if (problem === undefined) return;
+  if (results.length === 1) throw problem;
+  // These two problems speak of one write, but other groups may have stored the limits.
+  const kind = ["no-leader", "outcome-unknown"].includes(problem.kind) ? "cluster-incomplete" : problem.kind;
+  const ids = failed.map(({ id }) => id).join(", ");
+  const detail = `${problem.message} These groups may still have the old limits: ${ids}. Send the same request again.`;
+  throw new Problem(kind, detail, problem.options);
+}
+
+async function storeIn(group: Visit, key: string, value: Uint8Array): Promise<void> {
+  await carryOut(group, createCommand(TENANTS_LOG));
+  try {
+    await carryOut(group, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+  } catch (error) {
+    if (!(error instanceof Problem && error.kind === "overtaken" && group.cluster.isSplitOff)) throw error;
+    // The newer change may be this one: a group inherits what was stored just before its split.
+    const { stored } = await storedIn(group, key, newest);
+    if (String(stored) !== String(value)) throw error;
+  }
+}
+
+/** The encoded limits of exactly this prefix in the visit's group, and the index as of which they are true. */
+async function storedIn(group: Visit, prefix: string, fresh: Freshness) {
+  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
+  const { result, index } = await ask(group, first, fresh);
+  const [document] = result.kind === "documents" ? result.documents : [];
+  return { stored: document?.key === prefix ? document.value : null, index };
+}
+
+/** What the objects of a cluster have seen of its tenants. */
+interface Seen {
+  readonly measures: readonly TenantMeasures[];
+  readonly owners: ReadonlyMap<string, number> | null;
+}
+
+/** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's share. */
+async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
+  const deadline = api.world.now() + seenMs;
+  const [surveyed, owners] = await Promise.all([
+    asksMembers ? surveyGroups({ api, call: { ...call, deadline }, cluster }) : [],
+    ownersIn(deliverersOf(call.env), cluster, seenMs),
+  ]);
+  const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
+  return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
+}
+
+function tenantOf(held: Holdings, { measures, owners }: Seen): TenantOutput {
+  const own = measures.filter(({ tenant }) => tenant === held.prefix);
+  const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
+    Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
+  const activity = {
+    work_ms: sum("workMs"),
+    requests: sum("requests"),
+    waiting: sum("waiting"),
+    sockets: sum("sockets"),
+  };
+  return { ...withSubscriptions(held, owners), activity: own.length === 0 ? null : activity };
+}
+
+/** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
+export function withSubscriptions(held: Holdings, owners: Seen["owners"]): Omit<TenantOutput, "activity"> {
+  const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(held.prefix));
+  return { ...held, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
+}
+
+/** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
+type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
+
+/**
+ * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
+ * for one call for each tenant of a page in each of 16 groups. Only the first call to a group is made even beyond this number.
+ */
+const partsMax = 400;
+
+/** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
+export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshness): Promise<Holdings[]> {
+  return Promise.all(prefixes.map((prefix) => counted(at, prefix, partsMax / prefixes.length, fresh)));
+}
+
+/** The limits are those of the first group: all groups have the same. */
+async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
+  const { stored, index } = await storedIn(at, prefix, fresh);
+  const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
+  const limits = { appends_per_second: appendsPerSecond, ...others };
+  const calls = { left: Math.floor(parts) };
+  // An index means something only in its own group.
+  const once = await inEachGroup(at, (group) =>
+    usedIn(group, prefix, calls, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  );
+  // A group that has split since its count began has also counted logs of the next group.
+  const used = await Promise.all(
+    once.map((one, place) => {
+      const next = once[place + 1]?.group.cluster;
+      const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
+      return hasSplit ? usedIn(one.group, prefix, calls, fresh) : one;
+    }),
+  );
+  const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
+  const complete = used.every((one) => one.complete);
+  return { prefix, limits, logs: sum("logs"), bytes: sum("bytes"), complete };
+}
+
+/** What the logs with a prefix hold in one group, and the splits that came before. All groups share the `calls` that are left. */
+async function usedIn(group: Visit, prefix: string, calls: { left: number }, first: Freshness) {
+  let [logs, bytes, fresh] = [0, 0, first];
+  let after: string | null = "";
+  let cuts: Answer["cuts"];
+  do {
+    calls.left -= 1;
+    const query: UsageQuery = { kind: "usage", prefix, after };
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askGroup(group, query, fresh);
+    if (after === "") cuts = answer.cuts;
+    logs += answer.result.logs;
+    bytes += answer.result.bytes;
+    after = answer.result.next;
+    if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
+  } while (after !== null && calls.left > 0);
+  return { group, cuts, logs, bytes, complete: after === null };
+}

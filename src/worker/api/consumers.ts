@@ -1,0 +1,275 @@
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/documents.ts";
+import { LEASE_MS_MAX } from "../../core/log/limits.ts";
+import type { Consumer } from "../../core/log/outcome.ts";
+import type { Document } from "../../core/log/view.ts";
+import {
+  consistencyQuery,
+  consumerName,
+  consumerParams,
+  leaseHolder,
+  logParams,
+} from "../../protocol/http/parameters.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { invalidParameter } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { DocumentsQuery } from "../../protocol/transport/requests.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
+import {
+  ask,
+  carryOut,
+  describeLog,
+  type Freshness,
+  found,
+  newest,
+  notOlderThan,
+  type Visit,
+} from "../../routing/visit.ts";
+import { json, noLog, noWrite, queryWith, route } from "../http/api-route.ts";
+import { cursorOf, cursorOutput, listQuery } from "../http/request-parts.ts";
+import { header } from "../reading/page-header-docs.ts";
+
+/** The body that moves, leases or releases a consumer. */
+const consumerInput = z
+  .strictObject({
+    position: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        "The next record that it wants. Without it, a new consumer begins at the log's earliest record.",
+      ),
+    lease: z
+      .strictObject({
+        holder: leaseHolder,
+        ttl_ms: z
+          .int()
+          .min(0)
+          .max(LEASE_MS_MAX)
+          .describe("How long the lease lasts from now, by the leader's clock. 0 releases it."),
+      })
+      .optional()
+      .describe("Takes, prolongs or releases the lease."),
+    holder: leaseHolder
+      .optional()
+      .describe(
+        "The holder of the lease under which the position moves. Not with `lease`, which names it too.",
+      ),
+  })
+  .refine(({ position, lease }) => position !== undefined || lease !== undefined, "needs position or lease")
+  .refine(
+    ({ lease, holder }) => lease === undefined || holder === undefined,
+    "takes lease or holder, not both",
+  )
+  .openapi("ConsumerInput", { example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
+
+/** The version of a consumer that a write expects. */
+const versionHeaders = z.object({
+  "if-match": z
+    .string()
+    .regex(/^"[1-9][0-9]{0,15}"$/, "must be one version: the ETag of the consumer")
+    .transform((tag) => Number(tag.slice(1, -1)))
+    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
+    .optional()
+    .openapi({ type: "string", description: "Only if this is its version (its `ETag`)." }),
+  "if-none-match": z.literal("*").optional().describe("Only if there is no such consumer."),
+});
+
+/** The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem `invalid-request`. */
+function expectedVersion(headers: z.infer<typeof versionHeaders>): number | null {
+  const { "if-match": version, "if-none-match": none } = headers;
+  if (version !== undefined && none !== undefined)
+    throw invalidParameter("header", "if-none-match", "contradicts If-Match: give one");
+  return none === undefined ? (version ?? null) : 0;
+}
+
+const example = {
+  name: "billing",
+  position: 0,
+  version: 7,
+  lease: { holder: "worker-1", until: 1767225630000 },
+};
+
+export const consumerOutput = z
+  .object({
+    name: z.string().describe("The consumer's name."),
+    position: z.int().min(0).describe("The next record that it wants."),
+    version: z
+      .int()
+      .min(1)
+      .describe(
+        "The version grows with each write. It serves as `If-Match` of the next write, as a fencing token for the lease, and as a `min_index`.",
+      ),
+    lease: z
+      .object({
+        holder: z.string().describe("The worker that has the lease."),
+        until: z.int().describe("The end of the lease, ms since the epoch, on the leader's clock."),
+      })
+      .nullable()
+      .describe("The holder, and until when. A lease that is over is shown until the next write."),
+  })
+  .openapi("Consumer", { example });
+
+type ConsumerOutput = z.infer<typeof consumerOutput>;
+
+/** A consumer's version, for `If-Match` (RFC 9110 §8.8.3). */
+const versionTag = ({ version }: Pick<Consumer, "version">): string => `"${version}"`;
+
+function consumerOf(name: string, { position, version, lease }: Consumer): ConsumerOutput {
+  return { name, position, version, lease: lease && { holder: lease.holder, until: lease.until } };
+}
+
+/** The consumer in one of a log's documents. */
+function documentOutput(document: Document): ConsumerOutput {
+  return consumerOf(document.key.slice(CONSUMER_PREFIX.length), consumerIn(document));
+}
+
+/** Documents the answer of a route for one consumer. */
+const consumerAnswer = (description: string) => ({
+  ...json(description, consumerOutput),
+  headers: { ETag: header("string", "The version, for `If-Match` of the next write.") },
+});
+
+/** `PUT …/logs/{log}/consumers/{consumer}`. */
+export const putConsumer = route({
+  summary: "Move, lease or release a consumer",
+  description:
+    "Creates the consumer if there is none, unless the request only releases a lease (`consumer-not-found`). While there is a lease, only its holder may write. Once the lease is over, a move under it is refused, unless it takes the lease again: then give `If-Match`, as another client may have moved the position since.",
+  allows: "append",
+  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch", "beyond-tail"],
+  params: consumerParams,
+  headers: versionHeaders,
+  body: consumerInput,
+  responses: { 200: consumerAnswer("It is written.") },
+  async handle({ c, params: { log: name, consumer }, headers, body, visit }) {
+    const { position = null, lease, holder = lease?.holder ?? null } = body;
+    const change = {
+      position,
+      holder,
+      leaseMs: lease?.ttl_ms ?? null,
+      expectedVersion: expectedVersion(headers),
+    };
+    const outcome = await carryOut(await visit(), { kind: "consumer", name, consumer, ...change });
+    if (outcome.consumer === null) throw consumerNotFound(name, consumer);
+    return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
+  },
+});
+
+/** `GET …/logs/{log}/consumers/{consumer}`. */
+export const getConsumer = route({
+  summary: "A consumer's position and lease",
+  allows: "read",
+  problems: [...noLog, "consumer-not-found"],
+  params: consumerParams,
+  query: z.strictObject(consistencyQuery),
+  responses: { 200: consumerAnswer("The consumer.") },
+  async handle({ c, params: { log, consumer }, query, visit }) {
+    const document = await consumerDocument(await visit(), log, consumer, query);
+    return c.json(documentOutput(document), 200, { "Cache-Control": "no-store", ETag: versionTag(document) });
+  },
+});
+
+const consumersOutput = z
+  .object({ consumers: z.array(consumerOutput), cursor: cursorOutput })
+  .openapi("Consumers", { example: { consumers: [example], cursor: null } });
+
+/** `GET …/logs/{log}/consumers`. */
+export const listConsumers = route({
+  summary: "A log's consumers",
+  allows: "read",
+  problems: noLog,
+  params: logParams,
+  query: z.strictObject({ ...consistencyQuery, ...listQuery("consumers", consumerName) }),
+  responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
+  async handle({ c, params, query: { limit, cursor, ...options }, visit }) {
+    const after = cursor === undefined ? null : consumerKey(cursor);
+    // One extra consumer shows whether a next page exists.
+    const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
+    const documents = await consumerDocuments(await visit(), params.log, asked, options);
+    const consumers = documents.slice(0, limit).map(documentOutput);
+    const last = documents.length > limit ? consumers.at(-1) : undefined;
+    return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) });
+  },
+});
+
+const deleteQuery = queryWith({
+  holder: leaseHolder
+    .optional()
+    .openapi({ description: "The holder of the lease, if there is one.", example: "worker-1" }),
+});
+
+/** `DELETE …/logs/{log}/consumers/{consumer}`. */
+export const deleteConsumer = route({
+  summary: "Delete a consumer",
+  description:
+    "While there is a lease, only its holder may delete the consumer. If another write comes in between, it is not deleted (`version-mismatch`).",
+  allows: "append",
+  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch"],
+  params: consumerParams,
+  query: deleteQuery,
+  headers: versionHeaders.pick({ "if-match": true }),
+  responses: { 204: { description: "It is deleted." } },
+  async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, visit }) {
+    const at = await visit();
+    const document = await consumerDocument(at, name, consumer, newest);
+    const { version: present } = document;
+    if ((expectedVersion(headers) ?? present) !== present)
+      throw refusalProblem({ reason: "version-mismatch", version: present }, name);
+    const version = await released(at, name, consumer, holder, document);
+    const deletion = { kind: "document", name, value: null, expectedVersion: version } as const;
+    // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
+    const call = version === present ? at.call : { ...at.call, beganAt: null };
+    await carryOut({ ...at, call }, { ...deletion, key: document.key });
+    return c.body(null, 204);
+  },
+});
+
+/**
+ * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease is in
+ * force, and a deletion does not check the lease. A release checks it: the leader allows a release only to the holder.
+ */
+async function released(
+  at: Visit,
+  name: string,
+  consumer: string,
+  holder: string | null,
+  document: Document,
+): Promise<number> {
+  const { lease, version } = consumerIn(document);
+  if (lease === null) return version;
+  const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
+  const outcome = await carryOut(at, { ...release, expectedVersion: version });
+  // Another client has deleted the consumer meanwhile.
+  if (outcome.consumer === null) throw consumerNotFound(name, consumer);
+  return outcome.consumer.version;
+}
+
+/** Some of a log's consumers, in the order of their names. Throws the problems of `describeLog`. */
+async function consumerDocuments(
+  visit: Visit,
+  name: string,
+  asked: Pick<DocumentsQuery, "prefix" | "after" | "limit">,
+  options: Freshness,
+): Promise<readonly Document[]> {
+  const { index } = await describeLog(visit, name, options, false);
+  // The first answer had the requested consistency, and the second one is not older.
+  const answer = await ask(visit, { kind: "documents", name, ...asked }, notOlderThan(index));
+  return found(answer, name).documents;
+}
+
+/** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `describeLog`. */
+async function consumerDocument(
+  visit: Visit,
+  name: string,
+  consumer: string,
+  options: Freshness,
+): Promise<Document> {
+  const key = consumerKey(consumer);
+  const [document] = await consumerDocuments(visit, name, { prefix: key, after: null, limit: 1 }, options);
+  // Of all keys that begin with a name, the name itself is the first.
+  if (document?.key === key) return document;
+  throw consumerNotFound(name, consumer);
+}
+
+function consumerNotFound(name: string, consumer: string): Problem {
+  return new Problem("consumer-not-found", `The log ${name} has no consumer ${consumer}.`);
+}

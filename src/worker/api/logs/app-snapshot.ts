@@ -1,0 +1,149 @@
+import { APP_SNAPSHOT_KEY } from "../../../core/log/documents.ts";
+import { APP_SNAPSHOT_BYTES_MAX } from "../../../core/log/limits.ts";
+import { encodeRecords, type LogRecord } from "../../../core/log/records.ts";
+import { toSeq } from "../../../core/log/types.ts";
+import { blanksEnd, JSON_DEPTH_MAX, none, valueEnd } from "../../../protocol/http/json-scanner.ts";
+import { isUtf8 } from "../../../protocol/http/json-text.ts";
+import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import { formatOffset } from "../../../protocol/http/stream-offset.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { snapshotJson } from "../../../protocol/records/page-body.ts";
+import { bytesRecord } from "../../../protocol/records/record-input.ts";
+import { snapshotOutput } from "../../../protocol/records/schemas.ts";
+import { ask, carryOut, found, renew } from "../../../routing/visit.ts";
+import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
+import { readBody } from "../../http/body.ts";
+import { paidBody } from "../../http/payer.ts";
+import { purge } from "../../reading/page-cache.ts";
+
+const putQuery = queryWith({
+  before: naturalParameter().openapi({
+    description: "The body is the state that the records before this one result in.",
+    example: 1,
+  }),
+  trim: z.enum(["true", "false"]).default("false").openapi({
+    description: "Then drop the records before `before`. That can't be undone.",
+    default: "false",
+  }),
+});
+
+const savedOutput = z
+  .object({
+    before: z.int().min(0).describe("The place of the log's snapshot now."),
+    stored: z.boolean().describe("False: the log had a snapshot at this place or a later one, and keeps it."),
+  })
+  .openapi("SnapshotSaved", { example: { before: 1, stored: true } });
+
+/** `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the records before it. */
+export const putSnapshot = route({
+  summary: "Store a snapshot",
+  description:
+    "A log keeps one snapshot: the state of an application at a place in the log. Only a snapshot at a later place replaces it, so the request can be sent again. The records from `before` on must not be trimmed.",
+  allows: "admin",
+  problems: [...noWrite, "beyond-tail", "trimmed", "too-large", "storage-full", "quota-exceeded"],
+  params: logParams,
+  query: putQuery,
+  content: {
+    required: true,
+    content: {
+      [mediaTypes.json]: { schema: { description: "Any JSON value.", example: { count: 1 } } },
+      [mediaTypes.raw]: binary("Bytes."),
+      "*/*": binary("Any other type: a text if the body is UTF-8, else bytes."),
+    },
+  },
+  responses: { 200: json("The log has a snapshot at `before`, or a later one.", savedOutput) },
+  async handle({ c, params: { log: name }, query, visit }) {
+    const value = encodeRecords([await stateIn(c.req.raw)]);
+    const at = await visit();
+    const before = toSeq(query.before);
+    const saved = await carryOut(at, { kind: "snapshot", name, before, value });
+    // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing happened.
+    const call = { ...at.call, mayHaveHappened: true } as const;
+    if (query.trim === "true") {
+      await carryOut({ ...at, call }, { kind: "trim", name, before });
+      purge(c, name);
+    }
+    return c.json({ before: saved.before, stored: saved.stored });
+  },
+});
+
+/** The body of a request, as a record. Throws the problems of `readBody`, and `invalid-body`. */
+async function stateIn(request: Request): Promise<LogRecord> {
+  const { essence } = parseMediaType(request.headers.get("Content-Type"));
+  const body = await readBody(request, APP_SNAPSHOT_BYTES_MAX);
+  // A forgotten body must not take the place of trimmed records.
+  if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
+  if (essence === mediaTypes.raw) return { format: "binary", headers: [], value: body };
+  if (essence !== mediaTypes.json) return bytesRecord(body);
+  const start = blanksEnd(body, 0);
+  const end = isUtf8(body) ? valueEnd(body, start, JSON_DEPTH_MAX) : none;
+  if (end === none || blanksEnd(body, end) < body.length)
+    throw new Problem(
+      "invalid-body",
+      `The body must be one JSON value in UTF-8, at most ${JSON_DEPTH_MAX} levels deep.`,
+    );
+  return { format: "json", headers: [], value: body.subarray(start, end) };
+}
+
+const foundOutput = z
+  .object({
+    snapshot: z.union([snapshotOutput, z.null()]).describe("Null: the log has none."),
+    streamOffset: z
+      .string()
+      .describe(
+        "The `offset` from which a reader of Durable Streams gets the records that are not in the snapshot.",
+      ),
+  })
+  .openapi("SnapshotFound", {
+    example: {
+      snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } },
+      streamOffset: formatOffset(1),
+    },
+  });
+
+/** `GET …/logs/{log}/snapshot`. */
+export const getSnapshot = route({
+  summary: "A log's snapshot",
+  description:
+    "To get the records after it too, read them with `from=snapshot`. Only that read needs no token for a public log.",
+  allows: "read",
+  problems: noLog,
+  params: logParams,
+  query: z.strictObject(consistencyQuery),
+  responses: { 200: json("The snapshot, if there is one.", foundOutput) },
+  async handle({ c, params: { log: name }, query, visit }) {
+    const at = await visit();
+    const noRecords = { until: 0, recordsMax: 0, bytesMax: 0, waitMs: 0 };
+    const answer = await ask(at, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
+    const { snapshot = null, state, from } = found(answer, name);
+    await renew(at, name, state, false);
+    // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed records silently.
+    const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshot && snapshotJson(snapshot, false)}}`;
+    const body = new TextEncoder().encode(text);
+    const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
+    return new Response(paidBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });
+  },
+});
+
+/** `DELETE …/logs/{log}/snapshot`. */
+export const deleteSnapshot = route({
+  summary: "Delete a log's snapshot",
+  description:
+    "Idempotent. If records are trimmed, a read from `snapshot` is refused until there is a new one.",
+  allows: "admin",
+  problems: noWrite,
+  params: logParams,
+  responses: { 204: { description: "The log has no snapshot." } },
+  async handle({ c, params: { log: name }, visit }) {
+    await carryOut(await visit(), {
+      kind: "document",
+      name,
+      key: APP_SNAPSHOT_KEY,
+      value: null,
+      expectedVersion: null,
+    });
+    return c.body(null, 204);
+  },
+});

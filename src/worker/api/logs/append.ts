@@ -1,0 +1,114 @@
+import type { Refusal } from "../../../core/log/outcome.ts";
+import { appendCommand } from "../../../core/log/state.ts";
+import { allows } from "../../../protocol/auth/grant.ts";
+import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import {
+  fencingToken,
+  logParams,
+  naturalParameter,
+  producerHeaders,
+  producerOf,
+} from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import { invalidParameter } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
+import { recordInput } from "../../../protocol/records/record-input.ts";
+import { appendedJson, appendOutput } from "../../../protocol/records/schemas.ts";
+import { refusalProblem } from "../../../routing/refusal.ts";
+import { carryOut } from "../../../routing/visit.ts";
+import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
+import { readBody } from "../../http/body.ts";
+
+const appendQuery = queryWith({
+  expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),
+  fencing_token: fencingToken.optional().describe("Append only if this is the log's fencing token."),
+  close: z
+    .enum(["true", "false"])
+    .default("false")
+    .openapi({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
+  create: z.enum(["true", "false", "untyped"]).default("true").openapi({
+    description:
+      "Whether this append may create the log. With `untyped`, a new log gets no media type, so it takes records of all forms.",
+    default: "true",
+  }),
+});
+
+const appendHeaders = z.object({
+  "if-match": z
+    .string()
+    .regex(/^"(0|[1-9][0-9]{0,15})"$/, "must be one tail token: the ETag of the log")
+    .transform((token) => Number(token.slice(1, -1)))
+    .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
+    .optional()
+    .openapi({ type: "string", description: "The same condition as `expected_seq`: the log's `ETag`." }),
+  ...producerHeaders,
+});
+
+/** What each value of the parameter `create` adds to the command. */
+const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
+
+/** As `refusalProblem`, but says why a missing log was not created. */
+function refusalWithoutAdmin(refusal: Refusal, log: string): Problem {
+  const problem = refusalProblem(refusal, log);
+  if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
+  return new Problem(
+    problem.kind,
+    `${problem.message} The token does not allow "admin", so it can't create the log.`,
+  );
+}
+
+/** `POST …/logs/{log}/records`. */
+export const appendRecords = route({
+  summary: "Append records, all or none",
+  description:
+    "The first append to a new name creates the log, if the token also allows `admin`. If all its records are JSON values, the log gets the type `application/json`. An append that expects earlier records creates no log, and no append brings a deleted log back.",
+  allows: "append",
+  problems: [
+    ...noWrite,
+    "log-closed",
+    "content-type-mismatch",
+    "sequence-mismatch",
+    "fenced",
+    "stale-producer-epoch",
+    "producer-sequence-gap",
+    "batch-trimmed",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+  ],
+  params: logParams,
+  query: appendQuery,
+  headers: appendHeaders,
+  content: {
+    required: true,
+    content: {
+      [mediaTypes.json]: { schema: batchInput },
+      [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One record in each line." }) },
+      [mediaTypes.framed]: binary(
+        "For each record its length (4 bytes, big-endian) and its bytes: the fastest way to append many.",
+      ),
+      "*/*": binary("Any other type: the body is one record."),
+    },
+  },
+  responses: { 200: json("The records are committed.", appendOutput) },
+  async handle({ c, params: { log: name }, query, headers, grant, visit }) {
+    const tail = headers["if-match"];
+    if (tail !== undefined && query.expected_seq !== undefined)
+      throw invalidParameter("header", "if-match", "has the same meaning as expected_seq: give one");
+    const conditions = {
+      expectedSeq: query.expected_seq ?? tail ?? null,
+      producer: producerOf(headers),
+      fencingToken: query.fencing_token ?? null,
+      closes: query.close === "true",
+    };
+    const { contentType, ...batch } = await readBatch(c.req.raw.headers.get("Content-Type"), (bytesMax) =>
+      readBody(c.req.raw, bytesMax),
+    );
+    const isAdmin = allows(grant, "admin", name);
+    const creation = creations[isAdmin ? query.create : "false"];
+    const command = appendCommand(name, batch, { ...conditions, ...creation, contentType });
+    const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
+    return c.json(appendedJson(await carryOut(await visit(), command, explain)));
+  },
+});

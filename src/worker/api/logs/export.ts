@@ -1,0 +1,76 @@
+import { concat } from "../../../core/log/bytes.ts";
+import { toSeq } from "../../../core/log/types.ts";
+import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import { logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { pageBytes } from "../../../protocol/records/page-body.ts";
+import { recordOutput } from "../../../protocol/records/schemas.ts";
+import type { Exported, ExportedBatch } from "../../../protocol/transport/requests.ts";
+import { assertWithin } from "../../../routing/refusal.ts";
+import { ask, found, newest } from "../../../routing/visit.ts";
+import { noLog, queryWith, route } from "../../http/api-route.ts";
+import { paidBody } from "../../http/payer.ts";
+import { pageHeaderDocs } from "../../reading/page-header-docs.ts";
+
+const pageBytesMax = 1_048_576;
+
+const {
+  "Timberline-Complete": _,
+  "Timberline-Closed": __,
+  "Timberline-TTL": ___,
+  ...headers
+} = pageHeaderDocs;
+
+const exportedRecord = recordOutput
+  .extend({
+    producer: z
+      .object({ id: z.string(), epoch: z.int(), seq: z.int() })
+      .optional()
+      .describe("The producer, and its batch that the record belongs to."),
+  })
+  .openapi("ExportedRecord", { description: "One record in each line." });
+
+/** `GET …/logs/{log}/export`. */
+export const exportRecords = route({
+  summary: "Read records with their producers",
+  description: "A page for `timberline export`. The next one begins at `Timberline-Next`.",
+  allows: "read",
+  problems: [...noLog, "trimmed", "beyond-tail"],
+  params: logParams,
+  query: queryWith({
+    from: naturalParameter()
+      .optional()
+      .describe("The first sequence number. By default, the earliest record."),
+    until: naturalParameter().optional().describe("No record at or after this sequence number."),
+  }),
+  responses: {
+    200: { description: "Records.", headers, content: { [mediaTypes.ndjson]: { schema: exportedRecord } } },
+  },
+  async handle({ c, params: { log: name }, query: { from, until }, visit }) {
+    const query = { kind: "export", name, from: from ?? 0, bytesMax: pageBytesMax } as const;
+    const answer = await ask(await visit(), query, newest);
+    const whole = found(answer, name);
+    const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
+    const page = { ...whole, next };
+    // A page that begins after `from` would silently leave out records.
+    if (from !== undefined) assertWithin({ at: "seq", seq: from }, { ...page, earliest: page.from }, name);
+    const lines = concat(page.batches.map((batch) => linesOf(page, batch)));
+    return new Response(paidBody(c.req.raw, lines), {
+      headers: {
+        "Content-Type": mediaTypes.ndjson,
+        "Cache-Control": "no-store",
+        "Timberline-Index": String(answer.index),
+        "Timberline-Next": String(page.next),
+        "Timberline-Tail": String(page.tail),
+      },
+    });
+  },
+});
+
+/** The records of a batch as lines of NDJSON. */
+function linesOf({ from, next }: Exported, batch: ExportedBatch): Uint8Array {
+  const lines = pageBytes({ from, next, batches: [batch] }, "ndjson");
+  if (batch.producer === null) return lines;
+  const producer = `,"producer":${JSON.stringify(batch.producer)}}\n`;
+  return new TextEncoder().encode(new TextDecoder().decode(lines).replaceAll("}\n", () => producer));
+}

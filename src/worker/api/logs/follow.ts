@@ -1,0 +1,329 @@
+import type { Context } from "hono";
+import { concat } from "../../../core/log/bytes.ts";
+import type { Settings } from "../../../core/log/types.ts";
+import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import { nullIfProblem, Problem } from "../../../protocol/http/problem.ts";
+import { invalidParameter } from "../../../protocol/http/validation.ts";
+import { caughtUpAfter, formats, pongText } from "../../../protocol/sessions/messages.ts";
+import { type Face, ONLY_TAIL, positionAt, TAIL_CREDIT } from "../../../protocol/sessions/protocol.ts";
+import type { FoundPage } from "../../../protocol/transport/answers.ts";
+import { isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
+import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
+import { keepAliveMsOf } from "../../../routing/hedging.ts";
+import { lastsWithin, renew, type Visit, waitWithin } from "../../../routing/visit.ts";
+import type { World } from "../../../routing/world.ts";
+import type { AppEnv } from "../../http/app-env.ts";
+import { callOf } from "../../http/app-env.ts";
+import { type Payer, paidPages, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
+import { keepAlive } from "../../reading/keep-alive.ts";
+import { openSocket, protocolOf } from "../../reading/open-socket.ts";
+import type { PageReader, Pages } from "../../reading/page-reader.ts";
+import { pageHeaders, streamOf } from "../../reading/page-response.ts";
+import type { ReadQuery } from "../../reading/read-parameters.ts";
+
+/** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
+const longestBeatMs = 86_400_000;
+
+/** The shortest time between signs of life that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
+const shortestBeatMs = 1_000;
+
+/** A log to follow. */
+interface Followed {
+  readonly c: Context<AppEnv>;
+  readonly at: Visit;
+  readonly log: string;
+  readonly reader: PageReader;
+  readonly query: ReadQuery;
+  /** When the token expires, ms since the epoch; null: never. */
+  readonly expiresAt: number | null;
+}
+
+/** Follows a log over a WebSocket, from `from` on. Throws the problems of a read. */
+export async function followBySocket(followed: Followed): Promise<Response> {
+  const protocol = protocolOf(followed.c);
+  const first = await followed.reader.page(followed.query.from, 0);
+  return open(followed, first, "tail", protocol);
+}
+
+/**
+ * Follows a log by server-sent events. A reader that comes back to the end of a closed log gets 204, which ends the
+ * reconnects (HTML Standard §9.2.3). Throws the problems of a read.
+ */
+export function followByEvents(followed: Followed): Promise<Response> {
+  return eventsResponse(followed, async (first, silenceMs, firstId) => {
+    const { webSocket } = await open(followed, first, "events", null);
+    if (webSocket === null) throw new Error("a node took a socket and gave none");
+    const { state } = first.page;
+    const [beats, payer] = [renewals(followed, state), payers.get(followed.c.req.raw)];
+    const pingMs = keepAliveMsOf(followed.c.env);
+    return eventStream(webSocket, {
+      silenceMs,
+      pingMs,
+      firstId,
+      beats,
+      lastsMs: lastsMs(followed, state),
+      payer,
+    });
+  });
+}
+
+/** A log whose pages come from the nodes or from the cache. */
+type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
+
+/** As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then learns why. */
+export function followThroughCache(followed: Paged, world: World): Promise<Response> {
+  const { c, reader, expiresAt } = followed;
+  return eventsResponse(followed, ({ page: first }, silenceMs, firstId) => {
+    const { log } = first;
+    let catchUpTo: number | undefined = first.tail;
+    // No page is kept once it is sent: the tenant's share of the memory counts only bytes that wait for their reader.
+    const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
+    /** Makes the events of a page. Returns where the next page begins; null: the events end. */
+    const add = (page: Page | null): number | null => {
+      if (page?.log !== log) return null;
+      const caughtUp = caughtUpAfter(formats.events, page, catchUpTo);
+      if (caughtUp !== undefined) catchUpTo = undefined;
+      ready.push(...eventsOf(page, caughtUp));
+      return isEnd(page) ? null : page.next;
+    };
+    async function* chunks(next: number | null) {
+      while (ready.length > 0) {
+        yield concat(ready.splice(0));
+        const waitMs = Math.min(silenceMs, (expiresAt ?? Infinity) - world.now());
+        if (next !== null && waitMs > 0)
+          next = await reader.follow(next, waitMs).catch(nullIfProblem).then(add);
+      }
+    }
+    return paidPages(c.req.raw, streamOf(chunks(add(first)), 0), "end");
+  });
+}
+
+/** The events that a node would send for a page. */
+function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
+  const { records, end } = formats.events;
+  return [
+    isEmpty(page) && !page.snapshot ? utf8.encode(signOfLife) : records(ONLY_TAIL, page).message,
+    caughtUp,
+    isEnd(page) && end(ONLY_TAIL, { kind: "closed" }, page),
+  ].filter((event) => event instanceof Uint8Array);
+}
+
+async function eventsResponse(
+  followed: Paged,
+  events: (
+    first: FoundPage,
+    silenceMs: number,
+    firstId: number | null,
+  ) => Promise<ReadableStream<Uint8Array>>,
+): Promise<Response> {
+  const lastEvent = lastEventId(followed);
+  const first = await firstPage(followed, lastEvent);
+  const { page, index } = first;
+  const ofPage = pageHeaders(page, index);
+  if (lastEvent !== null && !page.snapshot && isEmpty(page) && isEnd(page))
+    return new Response(null, { status: 204, headers: ofPage });
+  const headers = { ...ofPage, "Content-Type": mediaTypes.events };
+  if (followed.c.req.method === "HEAD") return new Response(null, { headers });
+  // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
+  const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
+  // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
+  const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
+  return new Response(await events(first, silenceMs, firstId), { headers });
+}
+
+/** The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the newer snapshot. */
+async function firstPage(
+  { reader, query: { from } }: Paged,
+  lastEvent: PageStart | null,
+): Promise<FoundPage> {
+  try {
+    return await reader.page(lastEvent ?? from, 0);
+  } catch (error) {
+    const isPassed = lastEvent !== null && error instanceof Problem && error.kind === "trimmed";
+    const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
+    // Without a snapshot, these are the records of the name's next life. They don't continue the reader's state.
+    if (!again?.page.snapshot) throw error;
+    return again;
+  }
+}
+
+/**
+ * How long an event stream may last; null: without end. It ends when the token expires, because the node then sends nothing
+ * more. It also ends when it has used up its renewals of the log's time to live. Its reader then connects again.
+ */
+function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
+  if (expiresAt === null && state.ttlSeconds === null) return null;
+  const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - at.api.world.now();
+  return Math.min(tokenMs, lastsWithin(state, longestBeatMs));
+}
+
+/** An event stream renews a log's time to live, as polls would. */
+function renewals({ c, at, log, query }: Followed, state: Settings): readonly Beat[] {
+  if (state.ttlSeconds === null) return [];
+  const renewed = async (): Promise<void> =>
+    renew({ ...at, call: callOf(c, at.api.world, query.timeout_ms) }, log, state, true);
+  // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
+  const run = () => renewed().catch(nullIfProblem);
+  return [{ everyMs: waitWithin(state, longestBeatMs), run }];
+}
+
+async function open(
+  { at, log, reader, expiresAt }: Followed,
+  first: FoundPage,
+  face: Face,
+  protocol: string | null,
+): Promise<Response> {
+  // The socket may only read this log.
+  const grant = { actions: [], prefix: log, expiresAt };
+  const position = positionAt(log, first, TAIL_CREDIT);
+  // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
+  const call = at.call.place === null ? at.call : reader.atSameNode(at.call);
+  return openSocket({ ...at, call, cluster: reader.group }, { face, grant, protocol, position });
+}
+
+/** Where a broken event stream continues (HTML Standard §9.2.4). */
+function lastEventId({ c, query }: Paged): PageStart | null {
+  const header = c.req.header("Last-Event-ID") ?? "";
+  const id = header === "" ? (query.lastEventId ?? "") : header;
+  if (id === "") return null;
+  const seq = Number(id);
+  if (/^(0|[1-9][0-9]*)$/.test(id) && Number.isSafeInteger(seq)) return { at: "seq", seq };
+  const [part, name] =
+    header === "" ? (["query", "lastEventId"] as const) : (["header", "Last-Event-ID"] as const);
+  throw invalidParameter(part, name, "must be the id of an event");
+}
+
+/** An event stream sends a sign of life after a silence of between this time and twice this time, ms. */
+const SILENCE_MS = 15_000;
+
+const reconnectAfterMs = 500;
+const utf8 = new TextEncoder();
+
+const preamble = (firstId: number | null): string =>
+  `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
+const signOfLife = ": nothing yet\n\n";
+
+/** The socket of a node, as its client uses it. */
+export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
+
+/** Repeated work while a stream lasts. */
+interface Beat {
+  readonly everyMs: number;
+  readonly run: () => void;
+}
+
+interface EventOptions {
+  /** The silence after which a sign of life is due, ms. */
+  readonly silenceMs: number;
+  /** The time between two pings of the node, ms. The stream ends if they get no answer. */
+  readonly pingMs: number;
+  /** The id that the stream has before its first event. */
+  readonly firstId?: number | null;
+  readonly beats?: readonly Beat[];
+  readonly lastsMs?: number | null;
+  readonly payer?: Payer | undefined;
+}
+
+/**
+ * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
+ * that wait here are at most the tail's credit plus one batch. The stream ends when the tail ends, after `lastsMs` (null: never),
+ * or when `payer` has no room left. A new request then learns the reason, or continues at another node.
+ */
+export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>(new EventRelay(socket, options), { highWaterMark: 0 });
+}
+
+class EventRelay implements UnderlyingSource<Uint8Array> {
+  readonly #socket: NodeSocket;
+  readonly #timers: ReturnType<typeof setInterval>[];
+  readonly #waiting: UnreadBytes;
+  readonly #stopPings: () => void;
+  #isSilent = false;
+  #isOver = false;
+  #wake: () => void = () => {};
+  /** Credit of the tail that was used and not given back yet, bytes. */
+  #taken = 0;
+
+  constructor(socket: NodeSocket, options: EventOptions) {
+    const { silenceMs, firstId = null, beats = [], lastsMs = null, payer } = options;
+    this.#socket = socket;
+    this.#waiting = new UnreadBytes(payer);
+    this.#waiting.add(utf8.encode(preamble(firstId)));
+    const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
+    this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
+    if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
+    socket.binaryType = "arraybuffer";
+    socket.addEventListener(
+      "message",
+      ({ data }) => data === pongText || this.#take(new Uint8Array(data as ArrayBuffer)),
+    );
+    this.#stopPings = keepAlive(socket, options.pingMs, () => this.#hangUp());
+    socket.addEventListener("close", () => this.#end());
+    socket.addEventListener("error", () => this.#end());
+    socket.accept();
+  }
+
+  async pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    while (this.#waiting.isRead && !this.#isOver) await this.#news();
+    if (this.#waiting.isDropped) {
+      this.#hangUp();
+      throw readTooLate();
+    }
+    this.#waiting.giveTo(controller);
+    if (!this.#waiting.isRead) return;
+    if (this.#isOver) controller.close();
+    else this.#giveBack();
+  }
+
+  /** The reader is gone. */
+  cancel(): void {
+    this.#waiting.close();
+    this.#hangUp();
+  }
+
+  #hangUp(): void {
+    this.#end();
+    this.#socket.close(1000);
+  }
+
+  #news(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  #take(chunk: Uint8Array): void {
+    if (this.#isOver) return;
+    if (!this.#waiting.add(chunk)) {
+      this.#hangUp();
+      return;
+    }
+    this.#taken += chunk.length;
+    this.#isSilent = false;
+    this.#wake();
+  }
+
+  #giveBack(): void {
+    if (this.#taken < TAIL_CREDIT / 2) return;
+    this.#socket.send(JSON.stringify({ kind: "credit", tail: ONLY_TAIL, bytes: this.#taken }));
+    this.#taken = 0;
+  }
+
+  /** A reader that does not read needs no sign of life. */
+  #breakSilence(): void {
+    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(signOfLife));
+    this.#isSilent = true;
+    this.#wake();
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.#stopPings();
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#wake();
+  }
+}
+
+/** The messages of a WebSocket, described in the operations that open one: OpenAPI has no place for them. */
+export const messageDocs =
+  "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a `#/components/schemas/SessionServerMessage` from the node.";

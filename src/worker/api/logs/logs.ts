@@ -1,0 +1,323 @@
+import type { Context } from "hono";
+import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
+import type { Created } from "../../../core/log/outcome.ts";
+import { createCommand } from "../../../core/log/state.ts";
+import type { CloseCommand, FenceCommand, TrimCommand } from "../../../core/log/types.ts";
+import { assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
+import {
+  consistencyQuery,
+  fencingToken,
+  logName,
+  logParams,
+  logPrefix,
+  producerHeaders,
+  producerOf,
+} from "../../../protocol/http/parameters.ts";
+import { invalidBody } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type { Description, Logs, LogsQuery } from "../../../protocol/transport/requests.ts";
+import {
+  askGroup,
+  carryOut,
+  describeLog as described,
+  type Freshness,
+  inEachGroup,
+  notOlderThan,
+  type Visit,
+} from "../../../routing/visit.ts";
+import { authenticate } from "../../auth/auth.ts";
+import { credentialInHeader } from "../../auth/credential.ts";
+import { hasPublicLogs } from "../../auth/strangers.ts";
+import { json, noLog, noWrite, type Route, route } from "../../http/api-route.ts";
+import type { AppEnv } from "../../http/app-env.ts";
+import { cursorOf, listQuery } from "../../http/request-parts.ts";
+import { purge } from "../../reading/page-cache.ts";
+import { header } from "../../reading/page-header-docs.ts";
+import {
+  createdOutput,
+  type LogInput,
+  logExample,
+  logInput,
+  logOf,
+  logOutput,
+  settingsOf,
+} from "./schemas.ts";
+
+/** `PUT …/logs/{log}`. */
+export const createLog = route({
+  summary: "Create a log, or change its settings",
+  description:
+    "Idempotent. An existing log keeps its records and settings, except `retention`, `archive` and `public`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
+  allows: "admin",
+  problems: [
+    "log-exists",
+    "log-gone",
+    "log-incomplete",
+    "source-not-found",
+    "source-gone",
+    "name-taken",
+    "content-type-mismatch",
+    "beyond-tail",
+    "trimmed",
+    "fork-too-deep",
+    "storage-full",
+    "quota-exceeded",
+  ],
+  params: logParams,
+  body: logInput.optional(),
+  responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
+  async handle({ c, api, params: { log: name }, body = {}, grant, visit }) {
+    if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
+    if (body.public === true) assertMayPublish(c, grant, name);
+    if (body.expires_at !== undefined && body.expires_at <= api.world.now())
+      throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
+    const outcome = await create(await visit(), name, body);
+    return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
+  },
+});
+
+/** Everybody can read a public log, so only a caller who may read it can make it public. */
+function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void {
+  assertAllowed(grant, "read", name);
+  if (!hasPublicLogs(c.env))
+    throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
+}
+
+async function create(at: Visit, name: string, input: LogInput): Promise<Created> {
+  const { source, until = null } = input.fork ?? {};
+  const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
+  const given = { ...input, isPublic: input.public };
+  const sets = (["retention", "archive", "isPublic"] as const).filter(
+    (setting) => given[setting] !== undefined,
+  );
+  const wanted = { settings: settingsOf(input), fork, sets };
+  if (fork !== null) {
+    // If a different log has this name, the request is refused before any of that log's settings change.
+    const outcome = await carryOut(at, createCommand(name, { ...wanted, existing: "match" }));
+    if (outcome.fresh || sets.length === 0) return outcome;
+  }
+  return carryOut(at, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
+}
+
+const tailHeaders = {
+  ETag: header("string", "The tail token, for `If-Match` of an append."),
+  "Timberline-Tail": header("integer", "The next sequence number."),
+  "Timberline-Index": header("integer", "The committed index as of which this is true."),
+};
+
+function describing(summary: string, answer: ReturnType<typeof json>): Route {
+  return route({
+    summary,
+    allows: "read",
+    problems: noLog,
+    params: logParams,
+    query: z.strictObject(consistencyQuery),
+    responses: { 200: { ...answer, headers: tailHeaders } },
+    async handle({ c, params, query, visit }) {
+      const { log, index } = await described(await visit(), params.log, query, false);
+      return c.json(logOf(log), 200, {
+        "Cache-Control": "no-store",
+        ETag: `"${log.tail}"`,
+        "Timberline-Tail": String(log.tail),
+        "Timberline-Index": String(index),
+      });
+    },
+  });
+}
+
+/** `GET` and `HEAD` of `…/logs/{log}`. */
+export const describeLog = describing("Describe a log", json("The log.", logOutput));
+export const headLog = describing("A log's tail, in headers", { description: "The log." });
+
+/** The name in a cursor. A search may pause at a system log. */
+const lastName = z.union([logName, z.enum(systemLogs)]);
+
+/** The most queries for one page. */
+const stepsMax = 10;
+
+const logsQuery = z.strictObject({
+  ...consistencyQuery,
+  prefix: logPrefix.default("").openapi({
+    description: "Only logs whose name begins with this. By default, all logs that the token allows.",
+  }),
+  contains: z
+    .string()
+    .max(LOG_NAME_LENGTH_MAX)
+    .default("")
+    .describe("Only logs whose name contains this, in upper or lower case."),
+  forks_of: logName.optional().describe("Only the forks of this log. Only the newest 1,000 forks are found."),
+  ...listQuery("logs", lastName),
+});
+
+const logsOutput = z
+  .object({
+    logs: z.array(logOutput),
+    prefix: z.string().describe("The names of all logs that were asked for begin with this."),
+    cursor: z
+      .string()
+      .nullable()
+      .describe("Asks for the next page; null on the last one. An earlier page may have few logs, or none."),
+  })
+  .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
+
+/** `GET …/logs`. */
+export const listLogs = route({
+  summary: "List logs by name",
+  allows: authorizeList,
+  security: [{ bearer: ["read"] }],
+  query: logsQuery,
+  responses: { 200: json("Logs, in the order of their names.", logsOutput) },
+  async handle({ c, query: { contains, forks_of, limit, cursor: after = null, ...options }, grant, visit }) {
+    const prefix = options.prefix || grant.prefix;
+    const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
+    const found = await listed(await visit(), query, limit, options);
+    const logs = found.logs.slice(0, limit).map(logOf);
+    const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
+    return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
+  },
+});
+
+type Listing = Omit<LogsQuery, "limit">;
+type Listed = Pick<Logs, "logs" | "next">;
+
+/**
+ * Merges the lists of all groups. The page ends where the first of them is cut off, because that group may have more logs right
+ * there. Each group is asked for a little more than its share.
+ */
+async function listed(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
+  const groups = at.api.roster.groups(at.cluster)?.length ?? 1;
+  const share = Math.min(limit, Math.ceil((1.5 * limit) / groups) + 10);
+  const lists = await inEachGroup(at, (group) => listedIn(group, query, share, options));
+  const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
+  // A log that a split has just moved may be in two lists. The later group has its newer state.
+  const byName = new Map(lists.flatMap(({ logs }) => logs).map((log) => [log.name, log]));
+  const logs = [...byName.values()].filter(({ name }) => next === null || name <= next);
+  return { logs: logs.sort((a, b) => (a.name < b.name ? -1 : 1)), next };
+}
+
+/**
+ * Lists up to `limit` + 1 logs of a group: the extra one shows that a next page exists. A node looks at a few logs at a time, and
+ * serves other requests in between.
+ */
+async function listedIn(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
+  const logs: Description[] = [];
+  let next = query.after;
+  let freshness = options;
+  for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
+    const few = { ...query, after: next, limit: limit + 1 - logs.length };
+    const { result, index } = await askGroup(at, few, freshness);
+    logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
+    next = result.next;
+    if (next === null) break;
+    // Later steps see at least as much, and need not ask the leader again.
+    freshness = notOlderThan(index);
+  }
+  return { logs, next };
+}
+
+/** Without a prefix, the list has the logs that the token is for. */
+async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
+  const grant = await authenticate(c, credentialInHeader(c));
+  assertAllowed(grant, "read", c.req.query("prefix") || grant.prefix);
+  return grant;
+}
+
+/** `DELETE …/logs/{log}`. */
+export const deleteLog = route({
+  summary: "Delete a log and its records",
+  allows: "admin",
+  problems: noLog,
+  params: logParams,
+  responses: { 204: { description: "It is deleted." } },
+  async handle({ c, params, visit }) {
+    await carryOut(await visit(), { kind: "delete", name: params.log });
+    purge(c, params.log);
+    return c.body(null, 204);
+  },
+});
+
+export const changedOutput = z
+  .object({
+    ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
+    duplicate: z
+      .boolean()
+      .describe("The producer had closed the log already, or an earlier fence had set this token."),
+  })
+  .openapi("LogChanged", {
+    example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
+  });
+
+const changed = { 200: json("The log has this state.", changedOutput) };
+
+const trimInput = z
+  .strictObject({ before: z.int().min(0).describe("Records before this sequence number are dropped.") })
+  .openapi("TrimInput", { example: { before: 1 } });
+
+/** `POST …/logs/{log}/trim`. */
+export const trimLog = route({
+  summary: "Drop the first records",
+  description: "A trim can't be undone. Idempotent.",
+  allows: "admin",
+  problems: [...noWrite, "beyond-tail"],
+  params: logParams,
+  body: trimInput,
+  responses: changed,
+  async handle({ c, params: { log: name }, body, visit }) {
+    const answer = await change(await visit(), { kind: "trim", name, ...body });
+    purge(c, name);
+    return answer;
+  },
+});
+
+const fenceInput = z
+  .strictObject({
+    token: fencingToken
+      .nullable()
+      .describe("From now on an append with another token is refused; null removes the token."),
+    expected: fencingToken
+      .nullable()
+      .optional()
+      .describe("Only if this is the token in force; null: only if there is none."),
+  })
+  .openapi("FenceInput", { example: { token: "writer-2" } });
+
+/** `POST …/logs/{log}/fence`. */
+export const fenceLog = route({
+  summary: "Set the fencing token",
+  description:
+    "Writers that send another token are refused from now on. Writers that send none are not. The answer shows the log at the moment when the token took effect, also if the fence is repeated.",
+  allows: "append",
+  problems: [...noWrite, "fenced"],
+  params: logParams,
+  body: fenceInput,
+  responses: changed,
+  async handle({ params: { log: name }, body: { token, expected }, visit }) {
+    return change(await visit(), { kind: "fence", name, token, ...(expected !== undefined && { expected }) });
+  },
+});
+
+/** `POST …/logs/{log}/close`. */
+export const closeLog = route({
+  summary: "Close a log",
+  description:
+    "The log never takes records again, and its readers learn that it ends. Idempotent. With a producer's headers, the close is that producer's next batch: if another client has closed the log, the answer is `log-closed`.",
+  allows: "append",
+  problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-trimmed"],
+  params: logParams,
+  headers: z.object(producerHeaders),
+  // A body is refused: its sender probably means a condition, and closing can't be undone.
+  body: z.strictObject({}).optional(),
+  responses: changed,
+  async handle({ params: { log: name }, headers, visit }) {
+    const producer = producerOf(headers);
+    return change(await visit(), { kind: "close", name, producer });
+  },
+});
+
+/** Carries a change out, and answers with the log's state after it. */
+async function change(at: Visit, command: TrimCommand | CloseCommand | FenceCommand): Promise<Response> {
+  const { tail, state, duplicate } = await carryOut(at, command);
+  const { earliest, closed, fencingToken: fencing_token } = state;
+  const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
+  return Response.json(output);
+}

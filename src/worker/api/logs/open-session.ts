@@ -1,0 +1,66 @@
+import type { Context } from "hono";
+import { LOG_NAME_LENGTH_MAX } from "../../../core/log/limits.ts";
+import { assertAllowed, type Grant } from "../../../protocol/auth/grant.ts";
+import { logName } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { clientMessage } from "../../../protocol/sessions/input.ts";
+import { serverMessage } from "../../../protocol/sessions/output.ts";
+import type { Holder } from "../../../routing/groups.ts";
+import { ask, askGroup, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import { authenticate } from "../../auth/auth.ts";
+import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
+import { route } from "../../http/api-route.ts";
+import type { AppEnv } from "../../http/app-env.ts";
+import { accessTokenQuery } from "../../http/request-parts.ts";
+import { openSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
+import { messageDocs } from "./follow.ts";
+
+const sessionLog = logName.optional().openapi({
+  description:
+    "A log that the session is for; it need not exist. In a cluster with several groups, the session reaches only the logs of this log's group, or without it those of the first group.",
+});
+
+/** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
+export const openSession = route({
+  summary: "Append to many logs and follow many over one WebSocket",
+  description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
+  allows: grantOf,
+  security: [{ bearer: ["read", "append"] }],
+  problems: ["upgrade-required"],
+  query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
+  responses: { 101: { description: "The session has begun." } },
+  schemas: { SessionClientMessage: clientMessage, SessionServerMessage: serverMessage },
+  async handle({ c, query, grant, visit }) {
+    if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
+    const protocol = protocolOf(c);
+    const at = await visit();
+    // A tenant must not learn where the logs of others are.
+    const log = query.log?.startsWith(grant.prefix) ? query.log : null;
+    const { group: cluster, alias: slot } = await holderOf(at, log);
+    const terms = log === null || slot === null ? {} : { alias: { log, slot } };
+    return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
+  },
+});
+
+/** The group of a log, or else the first group. Its query also creates the cluster if it does not exist yet, and finds out the members. */
+async function holderOf(at: Visit, log: string | null): Promise<Holder> {
+  if (log === null) {
+    await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    return { group: at.cluster, alias: null };
+  }
+  const query = { kind: "describe", name: log } as const;
+  const found = await ask(at, query, notOlderThan(0));
+  if (found.result.kind !== "log-not-found" || !at.api.roster.hasSeveral(found.group)) return found;
+  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same group.
+  return ask(at, query, newest);
+}
+
+/** A token that may neither read nor append can't open a session. */
+async function grantOf(c: Context<AppEnv>): Promise<Grant> {
+  const grant = await authenticate(c, credentialOfFollower(c, false));
+  const action = grant.actions.find((one) => one !== "admin") ?? "read";
+  assertAllowed(grant, action, grant.prefix);
+  if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
+  throw new Problem("forbidden", "No log's name begins with the token's prefix.");
+}

@@ -1,0 +1,198 @@
+import type { Context } from "hono";
+import { mediaTypes, type ReadFormat } from "../../../protocol/http/media-type.ts";
+import { logParams } from "../../../protocol/http/parameters.ts";
+import { invalidParameter, invalidRequest } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { recordOutput, snapshotOfPage } from "../../../protocol/records/schemas.ts";
+import type { FoundPage } from "../../../protocol/transport/answers.ts";
+import { describeLog, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
+import { authorizeReader } from "../../auth/strangers.ts";
+import { negotiate, prefersEvents } from "../../http/accept.ts";
+import { binary, noLog, route } from "../../http/api-route.ts";
+import type { AppEnv } from "../../http/app-env.ts";
+import { CachedReader } from "../../reading/cached-reader.ts";
+import { openBell } from "../../reading/open-socket.ts";
+import { cacheOf } from "../../reading/page-cache.ts";
+import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
+import { PageReader } from "../../reading/page-reader.ts";
+import {
+  type AskedPage,
+  keptHeaders,
+  keptLife,
+  longResponse,
+  pageResponse,
+  wholePage,
+} from "../../reading/page-response.ts";
+import {
+  PAGE_BYTES_DEFAULT,
+  PAGE_RECORDS_MAX,
+  type ReadQuery,
+  readHeaders,
+  readQuery,
+} from "../../reading/read-parameters.ts";
+import { followByEvents, followBySocket, followThroughCache, messageDocs } from "./follow.ts";
+
+/** The default number of records in a page. */
+const limitDefault = 1_000;
+
+const pageOutput = z
+  .object({
+    snapshot: snapshotOfPage,
+    records: z.array(recordOutput),
+    next: z.int().min(0).describe("Where the next page begins."),
+    tail: z.int().min(0).describe("The log's next sequence number; in a cached page, at that time."),
+    complete: z.boolean().describe("False if a limit cut the page."),
+    closed: z.boolean().describe("The log is closed, and ends here: nothing follows `next`."),
+  })
+  .openapi("Page", {
+    example: {
+      records: [{ seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } }],
+      next: 1,
+      tail: 2,
+      complete: false,
+      closed: false,
+    },
+  });
+
+/** `GET …/logs/{log}/records`. */
+export const readRecords = route({
+  summary: "Read records",
+  description:
+    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a long read.",
+  // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
+  allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c))),
+  security: [{ bearer: ["read"] }],
+  problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
+  params: logParams,
+  query: readQuery,
+  headers: readHeaders,
+  responses: {
+    101: { description: `With \`Upgrade: websocket\`: the log is followed, as tail 0. ${messageDocs}` },
+    200: {
+      description: "Records, in the format that `Accept` asks for.",
+      headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },
+      content: {
+        [mediaTypes.json]: { schema: pageOutput },
+        [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
+        [mediaTypes.raw]: binary("The bytes of one record."),
+        [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
+        [mediaTypes.events]: {
+          schema: {
+            type: "string",
+            description:
+              "The log is followed, with an event `record` for each record. With `from=snapshot`, an event `snapshot` comes first, if there is one. One event `caught-up` follows the records that the log had at the start. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
+          },
+        },
+      },
+    },
+    204: {
+      description:
+        "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
+      headers: pageHeaderDocs,
+    },
+    304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
+  },
+  async handle({ c, api, params: { log }, query, grant: { expiresAt }, visit }) {
+    const format = readingForm(c);
+    const limit = query.limit ?? (format === "raw" ? 1 : limitDefault);
+    if (format === "raw" && limit !== 1) {
+      const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
+      throw invalidParameter("query", "limit", message);
+    }
+    const consistency = consistencyOf(c, query);
+    // A larger page may not fit into the share of one address.
+    const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
+    const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
+    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
+    if (consistency === "cached" && format !== "socket") {
+      const reader = new CachedReader(c, api, log, range, openBell);
+      if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
+      return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
+    }
+    const at = await visit();
+    const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
+    const reader = new PageReader(c, at, log, options, openBell);
+    if (format === "socket" || format === "events") {
+      const followed = { c, at, log, reader, query, expiresAt };
+      return format === "socket" ? followBySocket(followed) : followByEvents(followed);
+    }
+    const wanted = { ...query, limit, max_bytes, format };
+    const kept = await revalidated(at, log, wanted, options, c.req.header("If-None-Match") ?? "");
+    if (kept !== null) return kept;
+    const { page, index } = await reader.page(query.from, waitMs());
+    if (format === "raw" || limit <= PAGE_RECORDS_MAX) return onePage(c, wanted, { page, index });
+    // All records of the long page are committed, so no replica needs to ask the leader again.
+    const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
+    const later = new PageReader(c, at, log, rest, openBell);
+    return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
+  },
+});
+
+/** The consistency of a read. What the cache can't serve is linearizable. A stranger gets its refusal for such a read. */
+function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }: ReadQuery) {
+  const refusal = c.get("refusal");
+  const chosen = consistency ?? (refusal === undefined ? "linearizable" : "cached");
+  const needsNode = chosen !== "cached" || min_index > 0 || limit > PAGE_RECORDS_MAX;
+  if (needsNode && refusal !== undefined) throw refusal;
+  return needsNode && chosen === "cached" ? "linearizable" : chosen;
+}
+
+/** The answer with one page. It tells the reader if it should follow the log through the cache. */
+function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPage): Response {
+  const response = pageResponse(c.req.raw, asked, page, index);
+  if (c.get("refusal") !== undefined || (page.isCrowded && cacheOf(c) !== null))
+    response.headers.set("Timberline-Crowded", "true");
+  return response;
+}
+
+/** The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by themselves. */
+const foreign = {
+  page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
+  events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
+  socket: {
+    called: "a WebSocket",
+    query: ["until", "limit", "max_bytes", "wait", "lastEventId"],
+    header: ["Last-Event-ID"],
+  },
+};
+
+/** The form in which a request asks for records. Throws the problem `invalid-request` for parameters that this form does not use. */
+function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
+  const format = negotiate(c);
+  const form = isUpgrade(c) ? "socket" : format;
+  const { called, query, header } = foreign[form === "socket" || form === "events" ? form : "page"];
+  if ((form === "raw" || form === "framed") && c.req.query("from") === "snapshot")
+    throw invalidParameter(
+      "query",
+      "from",
+      "is not for raw or framed bytes, which have no place for a snapshot",
+    );
+  const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
+  const parameters = query.filter((name) => c.req.query(name) !== undefined);
+  if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));
+  // An empty header counts as absent.
+  const headers = header.filter((name) => (c.req.header(name) ?? "") !== "");
+  if (headers.length > 0) throw invalidRequest("header", headers.map(issueOf));
+  return form;
+}
+
+/**
+ * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it belongs to the
+ * log's present life, and its records are not trimmed. Null if the page must be read. Throws as a read does.
+ */
+async function revalidated(
+  visit: Visit,
+  name: string,
+  asked: AskedPage,
+  options: Freshness,
+  ifNoneMatch: string,
+): Promise<Response | null> {
+  const life = keptLife(asked, ifNoneMatch);
+  if (life === null || asked.from.at !== "seq") return null;
+  const { log, index } = await describeLog(visit, name, options, true);
+  if (life !== String(log.log) || asked.from.seq < log.state.earliest) return null;
+  const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
+  return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });
+}

@@ -1,0 +1,188 @@
+/**
+ * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message in each POST, and one
+ * answer in JSON. Decision 29 says why no library does this.
+ */
+import type { Context, Hono } from "hono";
+import type { Grant } from "../../../protocol/auth/grant.ts";
+import { decodeText, parseJson } from "../../../protocol/http/json-text.ts";
+import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { Problem, problemResponse } from "../../../protocol/http/problem.ts";
+import { validated } from "../../../protocol/http/validation.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { isOpen, prefixOf } from "../../../protocol/platform/env.ts";
+import { authenticate } from "../../auth/auth.ts";
+import { credentialInHeader } from "../../auth/credential.ts";
+import { type AppEnv, executionOf } from "../../http/app-env.ts";
+import { readBody } from "../../http/body.ts";
+import { includesOrigin, originsOf } from "../../http/origins.ts";
+import { paidBody, workingSets } from "../../http/payer.ts";
+import { queryOf } from "../../http/request-parts.ts";
+import { version } from "../service/about.ts";
+import { type Ask, runTool, toolsFor } from "./tools.ts";
+
+/** The version of the protocol in which each request names the version. */
+const CURRENT = "2026-07-28";
+/** The versions that begin with `initialize`, the newest first. */
+const earlier: readonly string[] = ["2025-11-25", "2025-06-18", "2025-03-26"];
+
+const bodyBytesMax = 1_048_576;
+const versionKey = "io.modelcontextprotocol/protocolVersion";
+const serverInfo = { name: "timberline", version };
+const capabilities = { tools: {} };
+/** The tools depend on the token, so no cache may share them. */
+const kept = { ttlMs: 60_000, cacheScope: "private" };
+
+const mcpQuery = z.strictObject({});
+const short = z.string().max(256);
+const messageInput = z.object({
+  jsonrpc: z.literal("2.0"),
+  id: z.union([short, z.int()]).optional(),
+  method: short,
+  params: z
+    .object({
+      name: short.optional(),
+      protocolVersion: short.optional(),
+      _meta: z.object({ [versionKey]: short.optional() }).optional(),
+    })
+    .default({}),
+});
+
+type Message = z.output<typeof messageInput>;
+
+/** An error of JSON-RPC, with the HTTP status of its answer. */
+class Refusal extends Error {
+  readonly status: number;
+  readonly body: object;
+
+  constructor(status: number, code: number, message: string, data?: object) {
+    super(message);
+    this.status = status;
+    this.body = { code, message, data };
+  }
+}
+
+/** `POST /mcp`. Its tools ask `app`. Throws problems until the body is read; after that, errors are those of the protocol. */
+export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<Response> {
+  assertServed(c);
+  const grant = await authenticate(c, credentialInHeader(c));
+  validated(mcpQuery, "query", queryOf(c));
+  if (parseMediaType(c.req.header("Content-Type") ?? null).essence !== mediaTypes.json)
+    throw new Problem("unsupported-media-type", "The body must be application/json.");
+  const text = decodeText(await readBody(c.req.raw, bodyBytesMax));
+  // A call may wait for long, and keeps its text meanwhile. An append makes two copies.
+  workingSets.get(c.req.raw)?.add(2 * text.length);
+  let message: Message | undefined;
+  try {
+    message = messageIn(text);
+    // A notification needs no answer, and none changes anything here.
+    if (message.id === undefined) return c.body(null, 202);
+    const isCurrent = hasCurrentVersion(c, message);
+    const result =
+      message.method === "tools/call"
+        ? await called(c, message, text, asker(c, app, grant))
+        : resultOf(message, isCurrent, grant);
+    const envelope = { resultType: "complete", _meta: { "io.modelcontextprotocol/serverInfo": serverInfo } };
+    return answer(c, 200, { id: message.id, result: { ...result, ...(isCurrent && envelope) } });
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return answer(c, error.status, { id: message?.id, error: error.body });
+  }
+}
+
+/** Throws the problems `route-not-found`, `misconfigured` and `origin-refused`. */
+function assertServed({ env, req }: Context<AppEnv>): void {
+  const { MCP: value = "off" } = env;
+  if (value === "off")
+    throw new Problem("route-not-found", 'The MCP server is off. The variable MCP = "on" turns it on.');
+  if (value !== "on") throw new Problem("misconfigured", `MCP must be "on" or "off", but is "${value}".`);
+  const own = new URL(req.url).origin;
+  const origin = req.header("Origin") ?? own;
+  // A cluster without tokens has its own rules: see `refuseForeignPages`.
+  if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
+    throw new Problem("origin-refused", `The page is of ${origin}, which is not in CORS_ORIGINS.`);
+}
+
+function messageIn(text: string): Message {
+  let value: unknown;
+  try {
+    value = parseJson(text);
+  } catch {
+    throw new Refusal(400, -32700, "The body is not valid JSON.");
+  }
+  const { data } = messageInput.safeParse(value);
+  if (data === undefined) throw new Refusal(400, -32600, "The body must be one request of JSON-RPC 2.0.");
+  return data;
+}
+
+/** Whether a request has the current version, and not an earlier one. Throws for other versions, and for wrong headers. */
+function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message): boolean {
+  const named = params._meta?.[versionKey];
+  const header = req.header("MCP-Protocol-Version");
+  if (named === undefined && (method === "initialize" || header === undefined || earlier.includes(header)))
+    return false;
+  const requested = named ?? header;
+  if (requested !== CURRENT)
+    throw new Refusal(400, -32022, "This version of the protocol is not supported.", {
+      supported: [CURRENT, ...earlier],
+      requested,
+    });
+  // A proxy may trust these headers, so they must be true.
+  const repeated = {
+    "MCP-Protocol-Version": named,
+    "Mcp-Method": method,
+    ...(method === "tools/call" && { "Mcp-Name": params.name }),
+  };
+  const [wrong] = Object.entries(repeated).find(([name, value]) => req.header(name) !== value) ?? [];
+  if (wrong !== undefined) throw new Refusal(400, -32020, `The header ${wrong} does not match the body.`);
+  return true;
+}
+
+/** The result of a request that calls no tool. */
+function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant): object {
+  if (method === "tools/list") return { tools: toolsFor(grant.actions), ...(isCurrent && kept) };
+  if (isCurrent && method === "server/discover")
+    return { supportedVersions: [CURRENT], capabilities, ...kept };
+  if (!isCurrent && method === "ping") return {};
+  if (!isCurrent && method === "initialize") {
+    const protocolVersion = earlier.find((one) => one === params.protocolVersion) ?? earlier[0];
+    return { protocolVersion, capabilities, serverInfo };
+  }
+  // In earlier versions, 404 means that a session has ended.
+  throw new Refusal(isCurrent ? 404 : 200, -32601, `There is no method ${method}.`);
+}
+
+/** The result of a tool. A problem is a result too, so that the model can read it. */
+async function called(
+  c: Context<AppEnv>,
+  { params: { name = "" } }: Message,
+  text: string,
+  ask: Ask,
+): Promise<object> {
+  const response = await runTool(name, text, ask).catch((error: unknown) => {
+    if (error instanceof Problem) return problemResponse(error, prefixOf(c.env));
+    throw error;
+  });
+  if (response === null) throw new Refusal(200, -32602, `There is no tool ${name}.`);
+  return { content: [{ type: "text", text: await response.text() }], isError: !response.ok };
+}
+
+/** Sends requests to the app within this isolate. They have the caller's permissions, tenant, place and trace. */
+function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant): Ask {
+  const { url, signal, cf } = c.req.raw;
+  const env = { ...c.env, mount: { prefix: prefixOf(c.env), authorize: async () => grant } };
+  const traceparent = c.get("traceparent");
+  return async (path, query, init) => {
+    const target = new URL(`/v1/logs${path}`, url);
+    for (const [name, value] of Object.entries(query))
+      if (value !== undefined) target.searchParams.set(name, String(value));
+    const headers = { ...init?.headers, ...(traceparent && { traceparent }) };
+    const request = new Request(target, { ...init, headers, signal, ...(cf && { cf }) });
+    return app.fetch(request, env, executionOf(c));
+  };
+}
+
+function answer(c: Context<AppEnv>, status: number, message: object): Response {
+  const bytes = new TextEncoder().encode(JSON.stringify({ jsonrpc: "2.0", ...message }));
+  const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
+  return new Response(paidBody(c.req.raw, bytes), { status, headers });
+}

@@ -1,0 +1,195 @@
+import type { Counts, Durations, Measures, TenantMeasures } from "../../../protocol/transport/status.ts";
+import { type Member, memberFacts } from "../cluster/status.ts";
+
+/** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
+type Measured = Measures & { readonly member: Member };
+
+/** The metrics of each node, in the order of the answer. docs/reference/metrics.md says what to do about each. */
+export const nodeMetrics: readonly Metric<Measured>[] = [
+  gauge("up", "Whether the member answers and takes part.", ({ member }) => member.state === "started"),
+  gauge(
+    "leader",
+    "Whether it reports itself as leader.",
+    ({ member: { role } }) => role && role === "leader",
+  ),
+  ofStatus("asleep"),
+  ofStatus("term"),
+  ofStatus("commit_index"),
+  ofStatus("last_index"),
+  ofStatus("snapshot_index"),
+  gauge("lag_entries", memberFacts.lag.help, ({ member }) => member.lag),
+  gauge("needs_snapshot", "Whether the leader sends it a snapshot.", ({ member: { mode } }) =>
+    mode === undefined ? mode : mode === "snapshot",
+  ),
+  gauge("round_trip_seconds", memberFacts.round_trip_ms.help, ({ member }) => seconds(member.round_trip_ms)),
+  ofStatus("requests"),
+  ofStatus("waiting_readers"),
+  ofStatus("queued_bytes"),
+  ofStatus("uncommitted_bytes"),
+
+  // The busiest tenants.
+  counter("tenant_work_seconds", "Estimated processor time of a tenant's work", byTenant("workMs", 1000)),
+  gauge("tenant_requests", "A tenant's requests under way.", byTenant("requests")),
+  gauge(
+    "tenant_waiting",
+    "Work that waits because its tenant has used its share of the time.",
+    byTenant("waiting"),
+  ),
+  gauge("tenant_queued_bytes", "Bytes of a tenant's requests under way.", byTenant("queuedBytes")),
+  gauge("tenant_sockets", "A tenant's WebSockets and event streams.", byTenant("sockets")),
+
+  // Storage.
+  ofStatus("storage_bytes"),
+  ofStatus("storage_limit_bytes"),
+  ofStatus("storage_dead_bytes"),
+  gauge("storage_full", "Whether it refuses records, as the leader.", (node) => node.storageIsFull),
+  counter("broken_invariants", "Errors in the bookkeeping of its isolate", (node) => node.brokenInvariants),
+  counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),
+  gauge("start_time_seconds", "When its object and its counters started, seconds since the epoch.", (node) =>
+    seconds(node.startedAt),
+  ),
+
+  // Service.
+  histogram(
+    "append_duration_seconds",
+    "The time from an append's arrival at the leader until a majority has it.",
+    (node) => node.appends,
+  ),
+  histogram(
+    "read_duration_seconds",
+    "The time from a read's arrival until its answer, without reads that wait for new records.",
+    (node) => node.reads,
+  ),
+  counter("appended_records", "Records acknowledged as the leader", (node) => node.records),
+  counter("appended_bytes", "Bytes of the records acknowledged as the leader", (node) => node.recordBytes),
+  counter("refusals", "Commands that the state of a log forbade, by reason,", (node) =>
+    by("reason", node.refusals),
+  ),
+  counter("failures", "Requests that it could not serve, by reason,", (node) => by("reason", node.failures)),
+
+  // Consensus.
+  counter("elections", "Elections in which it was a candidate", (node) => node.elections),
+  counter("leader_changes", "New leaders that it has heard of", (node) => node.leaderChanges),
+  counter("leaderless_seconds", "Seconds in which it knew no leader", (node) => seconds(node.leaderlessMs)),
+  counter("peer_call_failures", "Calls without an answer, by peer,", (node) => by("peer", node.lostCalls)),
+  counter("snapshot_segments", "Parts of snapshots sent to peers", (node) => node.snapshotSegments),
+  counter("corrupt_entries", "Entries that arrived damaged", ({ member }) => member.corrupt_entries),
+
+  // Cost.
+  counter("received_requests", "HTTP requests received", (node) => node.requests),
+  counter("socket_messages", "WebSocket messages received", (node) => node.socketMessages),
+  counter("alarms", "Alarms rung", ({ member }) => member.counters?.alarms),
+  counter("peer_calls", "Calls to peers made", ({ member }) => member.counters?.calls),
+  counter(
+    "rows_written",
+    "Rows written or removed, with index rows, and alarms set",
+    (node) => node.rowsWritten,
+  ),
+  counter("active_seconds", "Seconds in which it worked or waited for others", (node) =>
+    seconds(node.activeMs),
+  ),
+];
+
+/** The fields of a member that are a single number, or true or false. */
+type Plain = {
+  [Name in keyof typeof memberFacts]: Member[Name] extends Value ? Name : never;
+}[keyof typeof memberFacts];
+
+/** A gauge with the name, the meaning and the value of a field in the cluster's status. */
+function ofStatus(name: Plain): Metric<Measured> {
+  return gauge(name, memberFacts[name].help, ({ member }) => member[name]);
+}
+
+/** One sample for each tenant. `unit` divides the measure. */
+function byTenant(measure: Exclude<keyof TenantMeasures, "tenant">, unit = 1): Metric<Measured>["of"] {
+  return ({ tenants = [] }) =>
+    tenants.map((used) => ({ labels: { tenant: used.tenant }, value: (used[measure] ?? 0) / unit }));
+}
+
+const seconds = (ms: number | undefined): number | undefined => ms && ms / 1000;
+
+/** The text-based format of Prometheus, version 0.0.4. */
+export const expositionType = "text/plain; version=0.0.4; charset=utf-8";
+
+/** One metric of things of one kind, such as nodes or consumers. */
+export interface Metric<T> {
+  /** The name without the prefix of its kind. */
+  readonly name: string;
+  readonly type: "gauge" | "counter" | "histogram";
+  readonly help: string;
+  readonly of: (thing: T) => Value;
+}
+
+/** A single value, or several samples. Undefined: the thing does not report it. */
+type Value = number | boolean | readonly Sample[] | undefined;
+
+type Labels = Readonly<Record<string, string | number>>;
+
+/** One line of a metric. `suffix` follows the metric's name. */
+interface Sample {
+  readonly suffix?: string;
+  readonly labels?: Labels;
+  readonly value: number;
+}
+
+export function gauge<T>(name: string, help: string, of: Metric<T>["of"]): Metric<T> {
+  return { type: "gauge", name, help, of };
+}
+
+function counter(name: string, help: string, of: Metric<Measured>["of"]): Metric<Measured> {
+  return { type: "counter", name: `${name}_total`, help: `${help} since its object started.`, of };
+}
+
+function histogram(
+  name: string,
+  help: string,
+  of: (node: Measured) => Durations | undefined,
+): Metric<Measured> {
+  return { type: "histogram", name, help, of: (node) => durationSamples(of(node)) };
+}
+
+/** One sample for each count, named by `label`. */
+export function by(label: string, counts: Counts = {}): readonly Sample[] {
+  return Object.entries(counts).map(([about, value]) => ({ labels: { [label]: about }, value }));
+}
+
+/** A histogram in seconds. Each bucket counts all durations up to its bound. */
+function durationSamples(durations: Durations | undefined): readonly Sample[] {
+  if (durations === undefined) return [];
+  let count = 0;
+  const buckets = durations.counts.map((own, at) => {
+    count += own;
+    return { suffix: "_bucket", labels: { le: seconds(durations.boundsMs[at]) ?? "+Inf" }, value: count };
+  });
+  return [...buckets, { suffix: "_sum", value: durations.sumMs / 1000 }, { suffix: "_count", value: count }];
+}
+
+/** The text of these metrics for these things; null: they are not known. `labelsOf` tells one thing from another. */
+export function exposition<T>(
+  prefix: string,
+  metrics: readonly Metric<T>[],
+  things: readonly T[] | null,
+  labelsOf: (thing: T) => Labels,
+): string {
+  if (things === null || things.length === 0) return "";
+  const families = metrics.map(({ name: own, type, help, of }) => {
+    const name = prefix + own;
+    const lines = things.flatMap((thing) =>
+      samplesOf(of(thing)).map((sample) => lineOf(name, labelsOf(thing), sample)),
+    );
+    return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
+  });
+  return families.join("");
+}
+
+function samplesOf(value: Value = []): readonly Sample[] {
+  return typeof value === "object" ? value : [{ value: Number(value) }];
+}
+
+function lineOf(name: string, whose: Labels, { suffix = "", labels, value }: Sample): string {
+  const pairs = Object.entries({ ...whose, ...labels }).map(([label, text]) => `${label}="${escaped(text)}"`);
+  return `${name}${suffix}{${pairs.join(",")}} ${value}\n`;
+}
+
+const escaped = (text: string | number): string =>
+  String(text).replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n");

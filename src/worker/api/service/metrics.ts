@@ -1,0 +1,226 @@
+import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/documents.ts";
+import { groupIdOf } from "../../../core/log/slot.ts";
+import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { nullIfProblem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { delaysIn, ownersIn } from "../../../protocol/transport/deliverer.ts";
+import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
+import type { Cluster } from "../../../routing/cluster.ts";
+import { deliverersOf } from "../../../routing/jurisdiction.ts";
+import { ask, askGroup, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import { route } from "../../http/api-route.ts";
+import { growthOf } from "../cluster/splits.ts";
+import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
+import { type Surveyed, surveyGroups } from "../cluster/surveys.ts";
+import { holdingsOf, withSubscriptions } from "../cluster/tenants.ts";
+import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
+
+/** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */
+const othersMsMax = 2_000;
+
+/** A query parameter with at most ten names, separated by commas. */
+const names = (name: z.ZodString, description: string, example: string) =>
+  z
+    .string()
+    .transform((text) => text.split(","))
+    .pipe(z.array(name).max(10))
+    .default([])
+    .openapi({ type: "string", description, example });
+
+const metricsQuery = z.strictObject({
+  // Prometheus gives up after ten seconds by default, and then it would have no metrics at all.
+  timeout_ms: naturalParameter(1, 60_000).default(5_000).openapi({
+    description: "How long to wait for members that do not answer, ms.",
+    default: 5_000,
+  }),
+  consumers: names(
+    logName,
+    "Up to ten logs, separated by commas. The first 200 consumers of each, by name, are reported.",
+    "orders,payments",
+  ),
+  tenants: names(
+    logPrefix,
+    "Up to ten prefixes, separated by commas. Their logs are counted, and reported with their limits.",
+    "acme/,globex/",
+  ),
+});
+
+/** `GET /metrics`. */
+export const metrics = route({
+  summary: "Metrics of the cluster, in the text format of Prometheus",
+  description:
+    "Asks each member and the object of the subscriptions, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
+  allows: "read",
+  problems: ["cluster-not-found"],
+  query: metricsQuery,
+  responses: {
+    200: {
+      description: "Lines for each metric. docs/reference/metrics.md explains them.",
+      content: { "text/plain": { schema: z.string() } },
+    },
+  },
+  async handle({ c, query, visit }) {
+    const at = await visit();
+    const { cluster } = at;
+    const surveyed = await surveyGroups(at);
+    assertBootstrapped(surveyed);
+    const nodes =
+      nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + groupsText(cluster, surveyed);
+    const othersMs = Math.min(othersMsMax, query.timeout_ms);
+    // These queries come second, because a query creates the cluster if it does not exist.
+    const later = await visit(othersMs);
+    // A problem does not end the request: the metrics of the nodes say more about what is wrong.
+    const [delays, consumption, held] = await Promise.all([
+      delaysIn(deliverersOf(c.env), cluster, othersMs),
+      Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
+      heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
+    ]);
+    const whole = { cluster: cluster.name };
+    const others = [
+      exposition("timberline_", subscriptionMetrics, delays && [delays], () => whole),
+      exposition(
+        "timberline_consumer_",
+        consumerMetrics,
+        consumption.flatMap((ofLog) => ofLog ?? []),
+        ({ labels }) => labels,
+      ),
+      exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
+    ];
+    return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
+  },
+});
+
+function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
+  const measured = surveyed.flatMap(({ group, seen }) =>
+    membersSeen({ group, seen }).map((member) => {
+      const status = seen.found.get(member.id);
+      return { group, member, ...(typeof status === "object" && status.measures) };
+    }),
+  );
+  return exposition("timberline_node_", nodeMetrics, measured, ({ group, member }) => ({
+    cluster: cluster.name,
+    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
+    node: member.id,
+    region: member.region,
+  }));
+}
+
+const replacements: Metric<Surveyed> = {
+  type: "counter",
+  name: "replacements_total",
+  help: "Replacements of damaged or empty members that leaders have begun by themselves.",
+  of: ({ seen: { configuration } }) =>
+    configuration === null ? undefined : (configuration.replacement?.count ?? 0),
+};
+
+function replacementsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+  return exposition("timberline_", [replacements], surveyed, ({ group }) => ({
+    cluster,
+    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
+  }));
+}
+
+const countMetrics = [gauge<number>("groups", "The Raft groups of the cluster.", (count) => count)];
+
+const groupMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
+  gauge(
+    "split_step_seconds",
+    "The time since the last step of a split that is under way.",
+    ({ split }) => split && [{ labels: { into: split.into, step: split.step }, value: split.step_ms / 1000 }],
+  ),
+  gauge(
+    "overloaded",
+    "1 if the group is over a mark of load or storage, and does not split by itself.",
+    ({ overload }) => overload && [{ labels: overload, value: 1 }],
+  ),
+];
+
+/** A cluster with one group has none of these metrics, until it splits or needs to. */
+function groupsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+  const groups = surveyed.map(({ group, seen }) => ({ id: groupIdOf(group.name), ...growthOf(seen) }));
+  if (groups.length === 1 && !groups.some(({ split, overload }) => split ?? overload)) return "";
+  return (
+    exposition("timberline_", countMetrics, [groups.length], () => ({ cluster })) +
+    exposition<(typeof groups)[number]>("timberline_group_", groupMetrics, groups, ({ id }) => ({
+      cluster,
+      group: id,
+    }))
+  );
+}
+
+const subscriptionMetrics = [
+  ...delayMetrics("waiting", "whose wake no worker has claimed"),
+  ...delayMetrics("failing", "whose last delivery failed, or whose last wake ended without progress"),
+  ...delayMetrics("stopped", "that failed too often, so that only new records wake them"),
+];
+
+function delayMetrics(state: keyof SubscriptionDelays, which: string): readonly Metric<SubscriptionDelays>[] {
+  return [
+    gauge(`subscriptions_${state}`, `Subscriptions ${which}.`, (delays) => delays[state].count),
+    gauge(
+      `subscription_${state}_since_timestamp_seconds`,
+      `Since when a subscription is ${state}, seconds since the epoch. Only the ten earliest are reported.`,
+      (delays) => by("subscription", delays[state].longest).map((ms) => ({ ...ms, value: ms.value / 1000 })),
+    ),
+  ];
+}
+
+/** The nearest node's own rows are enough, so a cluster that sleeps is not woken. */
+const here = notOlderThan(0);
+
+/** The most consumers of one log that are reported. Reading them is work for a node. */
+const consumersMax = 200;
+
+interface Consumption {
+  readonly labels: { readonly cluster: string; readonly log: string; readonly consumer: string };
+  readonly position: number;
+  readonly lag: number;
+}
+
+const consumerMetrics: readonly Metric<Consumption>[] = [
+  gauge("position", "The next record that the consumer wants.", ({ position }) => position),
+  gauge("lag_records", "Records of the log that the consumer has not processed.", ({ lag }) => lag),
+];
+
+async function consumersOf(at: Visit, log: string): Promise<readonly Consumption[]> {
+  const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
+  const { result, group } = await ask(at, { kind: "documents", name: log, ...page }, here);
+  if (result.kind !== "documents" || result.documents.length === 0) return [];
+  // The tail is read after the positions, so that no position is beyond it.
+  const { result: after } = await askGroup({ ...at, cluster: group }, { kind: "ends", names: [log] }, here);
+  const tail = after.ends[0]?.tail ?? 0;
+  return result.documents.map((document) => {
+    const { position } = consumerIn(document);
+    const consumer = document.key.slice(CONSUMER_PREFIX.length);
+    return {
+      labels: { cluster: at.cluster.name, log, consumer },
+      position,
+      lag: Math.max(0, tail - position),
+    };
+  });
+}
+
+/** What a tenant holds. `subscriptions` is null if the deliverer does not answer. */
+type Held = ReturnType<typeof withSubscriptions>;
+
+const tenantMetrics: readonly Metric<Held>[] = [
+  gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs, subscriptions }) =>
+    byResource({ bytes, logs, subscriptions }),
+  ),
+  gauge("limit", "The tenant's stored limits, by resource.", ({ limits }) => byResource(limits)),
+];
+
+function byResource(values: Readonly<Record<string, number | null>>) {
+  return Object.entries(values).flatMap(([resource, value]) =>
+    value === null ? [] : { labels: { resource }, value },
+  );
+}
+
+async function heldBy(at: Visit, prefixes: readonly string[], timeoutMs: number): Promise<readonly Held[]> {
+  if (prefixes.length === 0) return [];
+  const [holdings, owners] = await Promise.all([
+    holdingsOf(at, [...new Set(prefixes)], here),
+    ownersIn(deliverersOf(at.call.env), at.cluster, timeoutMs),
+  ]);
+  return holdings.map((held) => withSubscriptions(held, owners));
+}

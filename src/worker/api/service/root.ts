@@ -1,0 +1,96 @@
+import { accepts } from "hono/accepts";
+import { html } from "hono/html";
+import { files, script, style } from "#dashboard";
+import { constantBody } from "../../../protocol/http/constant-body.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { prefixOf } from "../../../protocol/platform/env.ts";
+import { route } from "../../http/api-route.ts";
+
+/** Links for people and programs, below the prefix of the app. */
+const links = {
+  "/openapi.json": "the API, as an OpenAPI document",
+  "/problems": "all its problems, and what to do about them",
+  "/v1/cluster": "the status of the cluster",
+  "/v1/logs": "its logs",
+  "/metrics": "its metrics, for Prometheus",
+  "/readyz": "whether a leader serves",
+};
+
+const rootOutput = z.object({ name: z.string(), links: z.record(z.string(), z.string()) }).openapi("Root");
+
+/** The frame that `src/dashboard/` fills. Without scripts it shows the links. */
+const pageOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>Timberline</title>
+<link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E%3Cpath fill='%232f7d5b' d='M8 1 15 14H1Z'/%3E%3C/svg%3E">
+<link rel="stylesheet" href="${prefix}/page/${style}">
+<script type="module" src="${prefix}/page/${script}"></script>
+</head>
+<body>
+<noscript>
+<h1>Timberline</h1>
+<p>A durable, ordered log. This is its HTTP API; its page needs JavaScript.</p>
+<ul>
+${Object.entries(shown).map(([path, what]) => html`<li><a href="${path}">${path}</a>: ${what}</li>`)}
+</ul>
+</noscript>
+</body>
+</html>
+`;
+
+const headers = {
+  Vary: "Accept",
+  // The page loads its own files, and asks this API.
+  "Content-Security-Policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  "Referrer-Policy": "no-referrer",
+  "X-Content-Type-Options": "nosniff",
+};
+
+/** `GET /`: the page for people, links for programs. Open to all. */
+export const root = route({
+  summary: "Where to go from here",
+  responses: {
+    200: {
+      description: "A page for people, or links as JSON.",
+      content: { "application/json": { schema: rootOutput }, "text/html": { schema: z.string() } },
+    },
+  },
+  neverFails: true,
+  handle({ c }) {
+    const supports = ["application/json", "text/html"];
+    const format = accepts(c, { header: "Accept", supports, default: "application/json" });
+    const prefix = prefixOf(c.env);
+    const entries = Object.entries(links).map(([path, what]) => [prefix + path, what]);
+    const shown: Record<string, string> = Object.fromEntries(entries);
+    if (format === "text/html")
+      return c.html(pageOf(prefix, shown), 200, { ...headers, "Cache-Control": "no-cache" });
+    return c.json({ name: "timberline", links: shown }, 200, headers);
+  },
+});
+
+/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Ignores `Accept`. */
+export const pageFile = route({
+  summary: "A file of the page at /",
+  params: z.object({ file: z.string() }),
+  responses: {
+    200: {
+      description: "A script or a style sheet. Its name changes with its content.",
+      content: { "text/javascript": { schema: z.string() }, "text/css": { schema: z.string() } },
+    },
+  },
+  handle({ c, params: { file } }) {
+    const text = Object.hasOwn(files, file) ? files[file] : undefined;
+    if (text === undefined)
+      throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
+    return c.body(constantBody(text), 200, {
+      "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
+      "Cache-Control": "public, max-age=31536000, immutable",
+      "X-Content-Type-Options": "nosniff",
+    });
+  },
+});

@@ -1,0 +1,111 @@
+import type { Context } from "hono";
+import { timingSafeEqual } from "hono/utils/buffer";
+import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
+import {
+  type Action,
+  assertAllowed,
+  everything,
+  type Grant,
+  type Permissions,
+} from "../../protocol/auth/grant.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { withoutForeignCookie } from "../http/origins.ts";
+import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
+import { CLOCK_TOLERANCE_S, keysUrlOf, unauthorized, verified } from "./signed-token.ts";
+
+/**
+ * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,
+ * `forbidden`, `misconfigured` and `invalid-request`. `log` may be a prefix of names.
+ */
+export async function authorize(
+  c: Context<AppEnv>,
+  action: Action,
+  log: string,
+  credential: Credential | null = credentialInHeader(c),
+): Promise<Grant> {
+  const grant = await authenticate(c, credential);
+  assertAllowed(grant, action, log);
+  return grant;
+}
+
+/**
+ * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`,
+ * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query, `forbidden`.
+ */
+export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  const grant = await grantIn(c, credential);
+  if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
+  c.set("tenant", grant.prefix);
+  c.set("limits", grant.limits);
+  return grant;
+}
+
+async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
+  // The admin token comes first: an operator needs it most when the site's login is broken.
+  if (credential !== null && (await isAdminToken(credential.token, env))) {
+    if (credential.isInQuery) assertShortLived(everything);
+    return everything;
+  }
+  if (env.mount?.authorize) return grantBySite(await env.mount.authorize(withoutForeignCookie(req.raw)));
+  assertConfigured(env);
+  if (isOpen(env)) return everything;
+  const keysUrl = keysUrlOf(env);
+  if (credential === null) throw unauthorized("The request carries no bearer token.");
+  const grant = await grantOf(credential.token, env, keysUrl);
+  if (credential.isInQuery) assertShortLived(grant);
+  return grant;
+}
+
+function grantBySite(permissions: Permissions | null): Grant {
+  if (!permissions)
+    throw unauthorized(
+      "The site's `authorize` does not know the caller. Besides that login, only the secret ADMIN_TOKEN counts here.",
+    );
+  const { actions, prefix, expiresAt = null, limits } = permissions;
+  if (limits === undefined) return { actions, prefix, expiresAt };
+  const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
+  return { actions, prefix, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
+}
+
+/** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
+export function assertConfigured(env: Env): void {
+  if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
+  const how =
+    "Set one with `wrangler secret put ADMIN_TOKEN` or `wrangler secret put JWT_SECRET`, or set JWKS_URL.";
+  throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
+}
+
+async function isAdminToken(token: string, env: Env): Promise<boolean> {
+  for (const adminToken of [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS])
+    if (adminToken && (await timingSafeEqual(token, adminToken))) return true;
+  return false;
+}
+
+async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
+  const { exp, ...payload } = await verified(token, env, keysUrl);
+  const claim = env.JWT_CLAIM || null;
+  const { claims } = await import("../../protocol/auth/claims.ts");
+  const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
+  if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
+    throw unauthorized(
+      "The claim `limits` takes only the whole numbers appends_per_second, bytes, logs and subscriptions.",
+    );
+  if (!parsed.success) {
+    const where = claim === null ? "" : ` in "${claim}"`;
+    throw unauthorized(
+      `The token lacks the claims \`actions\` (of read, append, admin) and \`prefix\`${where}.`,
+    );
+  }
+  return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
+}
+
+/** A token in a URL must expire soon, because others may find the URL later. */
+function assertShortLived({ expiresAt }: Grant): void {
+  // The tolerance counts twice: the issuer's clock may be ahead, and `expiresAt` includes the tolerance already.
+  const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
+  if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
+  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;
+  throw new Problem("forbidden", detail);
+}

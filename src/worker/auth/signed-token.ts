@@ -1,0 +1,98 @@
+import { decodeProtectedHeader, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from "jose";
+import { Problem } from "../../protocol/http/problem.ts";
+import { type Env, isLocal } from "../../protocol/platform/env.ts";
+import { isLoopback } from "../http/origins.ts";
+import { providerKeys } from "./provider-keys.ts";
+
+/** How far the issuer's clock may be off, s. */
+export const CLOCK_TOLERANCE_S = 5;
+
+/** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
+const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
+
+/** The claims of a signed token (JWT, RFC 7519). `keysUrl` comes from `keysUrlOf`. Throws the problems `unauthorized` and `unavailable`. */
+export async function verified(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+  try {
+    return await verify(token, env, keysUrl);
+  } catch (error) {
+    if (error instanceof Problem) throw error;
+    throw unauthorized(reasonOf(error), error);
+  }
+}
+
+async function verify(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
+  const { JWT_ISSUER: issuer, JWT_AUDIENCE: audience } = env;
+  const expected = {
+    clockTolerance: CLOCK_TOLERANCE_S,
+    ...(issuer && { issuer }),
+    ...(audience && { audience }),
+  };
+  const { alg = "" } = decodeProtectedHeader(token);
+  if (algorithms.secret.includes(alg)) return bySecret(token, env, expected);
+  if (keysUrl === null || !algorithms.provider.includes(alg)) throw new errors.JOSEAlgNotAllowed();
+  const options = { ...expected, algorithms: algorithms.provider };
+  return (await jwtVerify(token, providerKeys(keysUrl).keyOf, options)).payload;
+}
+
+async function bySecret(token: string, env: Env, expected: JWTVerifyOptions): Promise<JWTPayload> {
+  const options = { ...expected, algorithms: algorithms.secret };
+  for (const secret of [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS]) {
+    if (!secret) continue;
+    try {
+      return (await jwtVerify(token, await keyOf(secret), options)).payload;
+    } catch (error) {
+      if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
+    }
+  }
+  throw new errors.JWSSignatureVerificationFailed();
+}
+
+/** The keys of the configured secrets. Importing a key costs more than checking a signature. */
+const keys = new Map<string, CryptoKey>();
+
+async function keyOf(secret: string): Promise<CryptoKey> {
+  const hmac = { name: "HMAC", hash: "SHA-256" };
+  const key =
+    keys.get(secret) ??
+    (await crypto.subtle.importKey("raw", new TextEncoder().encode(secret), hmac, false, ["verify"]));
+  keys.set(secret, key);
+  return key;
+}
+
+/** Why a token is refused. Only a token with a valid signature gets an exact reason. */
+function reasonOf(error: unknown): string {
+  if (error instanceof errors.JWTExpired) return "The token has expired.";
+  if (error instanceof errors.JWTClaimValidationFailed)
+    return error.claim === "nbf"
+      ? "The token is not valid yet."
+      : `The token is not for this server: its claim "${error.claim}" is not as it should be.`;
+  if (error instanceof errors.JWKSNoMatchingKey)
+    return "The token is signed by no key of the identity provider.";
+  if (error instanceof errors.JWKSMultipleMatchingKeys)
+    return "The token does not say (`kid`) which of the identity provider's keys it is signed by.";
+  return "The token is not valid.";
+}
+
+/** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
+export function keysUrlOf(env: Env): string | null {
+  if (!env.JWKS_URL) return null;
+  const url = checkedUrl(env.JWKS_URL, isLocal(env));
+  if (env.JWT_ISSUER || env.JWT_AUDIENCE) return url;
+  const why = "without them a token that the provider issued for another application would be accepted";
+  throw new Problem("misconfigured", `JWKS_URL needs JWT_AUDIENCE or JWT_ISSUER: ${why}.`);
+}
+
+/** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
+function checkedUrl(text: string, isOnOwnMachine: boolean): string {
+  const url = URL.parse(text);
+  const isSafe =
+    url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
+  if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
+  const but = isOnOwnMachine ? ", or http: of this machine" : "";
+  throw new Problem("misconfigured", `JWKS_URL must be a URL of https:${but}, without a user or password.`);
+}
+
+/** The problem for a request without an accepted token (RFC 6750 §3). */
+export function unauthorized(detail: string, cause?: unknown): Problem {
+  return new Problem("unauthorized", detail, { headers: { "WWW-Authenticate": "Bearer" }, cause });
+}

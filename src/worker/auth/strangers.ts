@@ -1,0 +1,49 @@
+import type { Context } from "hono";
+import type { Grant } from "../../protocol/auth/grant.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { authorize } from "./auth.ts";
+import { type Credential, isUpgrade } from "./credential.ts";
+
+/** The tenant of all strangers: readers who may read only public logs. No log's name begins like this. */
+export const STRANGERS = "(public)";
+
+const strangers: Grant = { actions: [], prefix: STRANGERS, expiresAt: null };
+
+export const hasPublicLogs = (env: Env): boolean => env.PUBLIC_LOGS === "on";
+
+/**
+ * As `authorize` for the action `read`, but a caller who may not read the log goes on as a stranger. The variable `refusal` then
+ * has the problem that the caller gets unless the log is public. A token that is invalid is refused at once, so that its client
+ * fetches a new one. So is a WebSocket: a node would have to serve it, also after the log stops being public.
+ */
+export async function authorizeReader(
+  c: Context<AppEnv>,
+  log: string,
+  credential: Credential | null,
+): Promise<Grant> {
+  try {
+    return await authorize(c, "read", log, credential);
+  } catch (error) {
+    if (!(error instanceof Problem) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
+    const isUnknown = error.kind === "unauthorized" && credential === null;
+    if (!isUnknown && error.kind !== "forbidden") throw error;
+    if (c.get("tenant") === undefined) await c.get("admit")?.(c, STRANGERS);
+    c.set("tenant", STRANGERS);
+    c.set("refusal", error);
+    return strangers;
+  }
+}
+
+/**
+ * The address of a request's sender, as Cloudflare reports it; undefined on other platforms. Of an IPv6 address only the first 64
+ * bits count, because a host chooses the rest itself (RFC 8981).
+ */
+export function addressOf({ headers }: Request): string | undefined {
+  const address = headers.get("CF-Connecting-IP") ?? undefined;
+  if (!address?.includes(":")) return address;
+  const [before = [], after = []] = address.split("::").map((part) => part.split(":").filter(Boolean));
+  const zeros = Array.from({ length: 8 - before.length - after.length }, () => "0");
+  return [...before, ...zeros, ...after].slice(0, 4).join(":");
+}

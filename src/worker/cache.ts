@@ -1,0 +1,30 @@
+import { WorkerEntrypoint } from "cloudflare:workers";
+import type { Env } from "../protocol/platform/env.ts";
+import { api } from "./timberline.ts";
+
+/**
+ * The entrypoint whose answers Cloudflare's cache keeps and joins: pages of logs. The Worker calls it after it has checked the
+ * reader's token. Like the objects, it trusts each Worker of the account that binds to it.
+ * Export it under this name, and turn the cache on for it alone.
+ *
+ * @example
+ * ```toml
+ * [exports]
+ * TimberlineCache = { type = "worker", cache = { enabled = true } }
+ * ```
+ */
+export class TimberlineCache extends WorkerEntrypoint<Env> {
+  /** Reads a page that the cache does not have. */
+  override async fetch(request: Request): Promise<Response> {
+    const [{ answerWish }, { openBell }] = await Promise.all([
+      import("./reading/page-cache.ts"),
+      import("./reading/open-socket.ts"),
+    ]);
+    return answerWish(request, this.env, api, openBell);
+  }
+
+  /** Drops the pages with a tag, unless Cloudflare refuses. An entrypoint can purge only its own answers. */
+  async purge(tag: string): Promise<void> {
+    await this.ctx.cache?.purge({ tags: [tag] });
+  }
+}

@@ -1,0 +1,57 @@
+import type { Context } from "hono";
+import { accepts } from "hono/accepts";
+import { mediaTypes, type ReadFormat } from "../../protocol/http/media-type.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+
+/** A media range of `Accept`. */
+interface Wish {
+  readonly type: string;
+  readonly q: number;
+}
+
+const formats = Object.keys(mediaTypes) as ReadFormat[];
+
+/** The format that `Accept` prefers (RFC 9110 §12.5.1); JSON if it has no preference. Throws `not-acceptable`. */
+export function negotiate(c: Context): ReadFormat {
+  const format = preferred(c);
+  if (format !== undefined) return format;
+  const available = Object.values(mediaTypes);
+  throw new Problem("not-acceptable", `Records are given as ${available.join(", ")}.`, {
+    members: { available },
+  });
+}
+
+/** Whether `Accept` prefers an event stream. */
+export function prefersEvents(c: Context): boolean {
+  return preferred(c) === "events";
+}
+
+/** The format that the last `Accept` prefers. The next request usually has the same header. */
+let last: { readonly accept: string; readonly format: ReadFormat | undefined } | null = null;
+
+function preferred(c: Context): ReadFormat | undefined {
+  const accept = c.req.header("Accept") ?? "";
+  if (last?.accept !== accept) last = { accept, format: formatFor(c) };
+  return last.format;
+}
+
+function formatFor(c: Context): ReadFormat | undefined {
+  const chosen = accepts(c, { header: "Accept", supports: formats, default: "json", match: best });
+  return formats.find((candidate) => candidate === chosen);
+}
+
+/** The first format with the highest weight. Empty: no format is accepted. */
+function best(wishes: readonly Wish[]): string {
+  const weights = formats.map((format) => quality(mediaTypes[format], wishes));
+  const top = Math.max(...weights);
+  return top > 0 ? (formats[weights.indexOf(top)] ?? "") : "";
+}
+
+/** The weight of a type comes from the most specific range that matches. */
+function quality(type: string, wishes: readonly Wish[]): number {
+  const [main] = type.split("/");
+  // An event stream never ends, so a client must ask for it by name.
+  const ranges = type === mediaTypes.events ? [type] : [type, `${main}/*`, "*/*"];
+  const match = ranges.map((range) => wishes.find((wish) => wish.type.toLowerCase() === range)).find(Boolean);
+  return match?.q ?? 0;
+}

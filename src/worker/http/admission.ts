@@ -1,0 +1,101 @@
+import type { Context } from "hono";
+import { Problem } from "../../protocol/http/problem.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { costMs, Pace, tenantShareOf } from "../../protocol/transport/pace.ts";
+import { byTimer } from "../../protocol/transport/time.ts";
+import type { Api } from "../../routing/visit.ts";
+import { addressOf, STRANGERS } from "../auth/strangers.ts";
+import type { AppEnv } from "./app-env.ts";
+import type { Sender } from "./held-bytes.ts";
+import { heldBytesOf } from "./held-bytes.ts";
+import { payers, WorkingSet, workingSets } from "./payer.ts";
+
+/** A request that would wait longer than this is refused, ms. */
+const waitMsMax = 5_000;
+
+/** How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight loop. */
+const refusalMs = 1_000;
+
+/** The part of the anonymous readers' time that one address gets. */
+const addressShare = 0.25;
+
+interface RateLimiters {
+  readonly tenants: Pace;
+  readonly addresses: Pace;
+}
+
+/**
+ * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers' part between their
+ * addresses. The nodes can't do that: many requests never reach them, and an answer can be much larger than its records.
+ */
+export class Admission {
+  readonly #api: Api;
+  #limiters: RateLimiters | null = null;
+
+  constructor(api: Api) {
+    this.#api = api;
+  }
+
+  /** Waits until the request is within the share of its sender, and opens its account. Throws the problem `too-many-requests`. */
+  readonly admit = async (c: Context<AppEnv>, tenant: string): Promise<void> => {
+    const { world } = this.#api;
+    const held = heldBytesOf(this.#api);
+    const { raw } = c.req;
+    this.#limiters ??= this.#limitersFor(c.env);
+    const limiters = this.#limiters;
+    const address = tenant === STRANGERS ? addressOf(raw) : undefined;
+    if (address !== undefined) {
+      await this.#enter(c, limiters.addresses, address);
+      // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond
+      // `waitMsMax`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
+      const requestMs = Math.ceil(costMs.request / (tenantShareOf(c.env) * addressShare));
+      if (limiters.addresses.waitMs(address) > waitMsMax + requestMs) await this.#refuse();
+    }
+    await this.#enter(c, limiters.tenants, tenant);
+    if (tenant === "") return;
+    const sender = { tenant, address };
+    workingSets.set(raw, new WorkingSet(raw, held.place(sender)));
+    payers.set(raw, {
+      payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
+      payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
+      async turn() {
+        const ownMs = address === undefined ? 0 : limiters.addresses.waitMs(address);
+        const waitMs = Math.max(ownMs, limiters.tenants.waitMs(tenant));
+        if (waitMs > 0) await world.sleep(waitMs);
+      },
+      place: (drop) => held.place(sender, drop),
+    });
+  };
+
+  #limitersFor(env: Env): RateLimiters {
+    const share = tenantShareOf(env);
+    const clock = { now: () => this.#api.world.now(), after: byTimer };
+    return {
+      tenants: new Pace({ ...clock, share, seesAll: () => true }),
+      // Even an address that is alone must leave time for the next one.
+      addresses: new Pace({ ...clock, share: share * addressShare, seesAll: () => false }),
+    };
+  }
+
+  /** Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up. */
+  async #enter(c: Context<AppEnv>, limiter: Pace, account: string): Promise<void> {
+    const { world } = this.#api;
+    const waitMs = limiter.waitMs(account);
+    if (waitMs > waitMsMax) await this.#refuse();
+    limiter.charge(account, costMs.request);
+    if (waitMs === 0) return;
+    c.set("heldSince", world.now());
+    await world.sleep(waitMs);
+  }
+
+  async #refuse(): Promise<never> {
+    await this.#api.world.sleep(refusalMs);
+    throw new Problem("too-many-requests", "This tenant sends more than its share allows.");
+  }
+}
+
+/** An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out all the others. */
+function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
+  if (address === undefined || addresses.waitMs(address) <= waitMsMax) tenants.charge(tenant, ms);
+  if (address !== undefined) addresses.charge(address, ms);
+}

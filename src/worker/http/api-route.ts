@@ -1,0 +1,133 @@
+import type { ResponseConfig } from "@asteasolutions/zod-to-openapi";
+import type { Context } from "hono";
+import type { Grant } from "../../protocol/auth/grant.ts";
+import { decodeText, parseJson } from "../../protocol/http/json-text.ts";
+import { parseMediaType } from "../../protocol/http/media-type.ts";
+import { errorResponses } from "../../protocol/http/openapi.ts";
+import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { invalidBody, validated } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { Api, Visit } from "../../routing/visit.ts";
+import { authorize } from "../auth/auth.ts";
+import type { AppEnv } from "./app-env.ts";
+import { visit } from "./app-env.ts";
+import { readBody } from "./body.ts";
+import type { Routes } from "./lazy-app.ts";
+import { queryOf, validatedHeaders } from "./request-parts.ts";
+import { describe, type Operation } from "./route.ts";
+
+/** A route of either API. It adds itself to the app, at the place that its table gives it: see `routesIn`. */
+export type Route = (
+  routes: Routes,
+  api: Api,
+  place: Pick<Operation, "method" | "path" | "operationId" | "tags">,
+) => void;
+
+/** A route's description for the OpenAPI document, the checks of its requests, and its handler. */
+interface Definition<Params, Query, Headers, Body>
+  extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
+  /** The parameters in the path. */
+  readonly params?: Params;
+  /** By default `timeout_ms`, or nothing if the route needs no token. Null: the query is ignored. */
+  readonly query?: Query;
+  readonly headers?: Headers;
+  readonly body?: Body;
+  /** The answers that are not problems. */
+  readonly responses: Operation["responses"];
+  /** Schemas for the document that only a description refers to, by name. */
+  readonly schemas?: Readonly<Record<string, z.ZodType>>;
+  /** Whether the document leaves out that the answer may be a problem. */
+  readonly neverFails?: true;
+  handle(request: Checked<Params, Query, Headers, Body>): Response | Promise<Response>;
+}
+
+/** A request that has passed the checks of its route. */
+interface Checked<Params, Query, Headers, Body> {
+  readonly c: Context<AppEnv>;
+  readonly api: Api;
+  readonly grant: Grant;
+  readonly params: z.output<Params>;
+  readonly query: z.output<Query>;
+  readonly headers: z.output<Headers>;
+  readonly body: z.output<Body>;
+  /** Begins a visit to the cluster, by default within `timeout_ms`. */
+  visit(timeoutMs?: number): Promise<Visit>;
+}
+
+/** A query of `timeout_ms` and these parameters. */
+export const queryWith = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.strictObject({ ...deadlineQuery, ...shape });
+
+const timeoutQuery = z.strictObject(deadlineQuery);
+const noQuery = z.strictObject({});
+
+/**
+ * Defines a route. Without `allows`, it is open to all. The checks before the handler may throw `invalid-request` and the
+ * problems of `authorize` and `bodyOf`.
+ */
+export function route<
+  Params extends z.ZodObject,
+  Headers extends z.ZodObject,
+  Body extends z.ZodType,
+  Query extends z.ZodObject | null = typeof timeoutQuery,
+>({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
+  const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
+  const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
+  return (routes, api, place) => {
+    describe(routes, { ...place, ...(!allows && { security: [] }), ...definition, query, responses });
+    for (const [name, schema] of Object.entries(schemas))
+      routes.descriptions.push((document) => document.register(name, schema));
+    routes.on(place.method, place.path, async (c) => {
+      const grant = await grantOf(c, allows);
+      const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
+      return handle({
+        c,
+        api,
+        grant,
+        query: asked,
+        params: params && validated(params, "path", c.req.param()),
+        headers: headers && validatedHeaders(c, headers),
+        body: body && (await bodyOf(c.req.raw, body)),
+        visit: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => visit(c, api, timeoutMs),
+      } as Checked<Params, Query, Headers, Body>);
+    });
+  };
+}
+
+function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promise<Grant> {
+  if (allows === undefined) return { actions: [], prefix: "", expiresAt: null };
+  if (typeof allows === "function") return allows(c);
+  return authorize(c, allows, c.req.param("log") ?? c.req.param("path") ?? "");
+}
+
+const bodyBytesMax = 4_096;
+
+/** The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and `unsupported-media-type`. */
+async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
+  const bytes = await readBody(request, bodyBytesMax);
+  if (bytes.length === 0) {
+    if (schema instanceof z.ZodOptional) return undefined;
+    throw new Problem("invalid-body", "The body is empty.");
+  }
+  const { essence } = parseMediaType(request.headers.get("Content-Type"));
+  if (essence !== "application/json")
+    throw new Problem("unsupported-media-type", "The body must be application/json.");
+  const parsed = schema.safeParse(parseJson(decodeText(bytes)));
+  if (parsed.success) return parsed.data;
+  throw invalidBody(parsed.error.issues);
+}
+
+/** Documents an answer of JSON. */
+export function json(description: string, schema: z.ZodType): ResponseConfig {
+  return { description, content: { "application/json": { schema } } };
+}
+
+/** Documents a body of bytes. */
+export function binary(description?: string) {
+  return { schema: { type: "string", format: "binary", ...(description && { description }) } } as const;
+}
+
+/** The problems of any request to an existing log, and of any write to one. */
+export const noLog = ["log-not-found", "log-gone"] as const;
+export const noWrite = [...noLog, "log-incomplete"] as const;

@@ -1,0 +1,64 @@
+import type { Context } from "hono";
+import type { Limits } from "../../core/log/documents.ts";
+import type { Problem } from "../../protocol/http/problem.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { placeOf } from "../../routing/regions.ts";
+import { type Api, clusterFor, type Visit } from "../../routing/visit.ts";
+import type { Call, World } from "../../routing/world.ts";
+import { workingSets } from "./payer.ts";
+
+/** The Hono environment of the Worker's routes. */
+export interface AppEnv {
+  Bindings: Env;
+  Variables: {
+    /** The trace of a request that is written to the Worker's log. */
+    traceparent?: string;
+    /** The prefix of the caller's token, once the token is checked. */
+    tenant?: string;
+    /** The limits in that token. */
+    limits?: Limits | undefined;
+    /** Only for a stranger: the answer, unless the log is public. See `authorizeReader`. */
+    refusal?: Problem;
+    /** Holds the request until its tenant's share allows it. */
+    admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;
+    /** When `admit` began to hold the request, ms since the epoch. */
+    heldSince?: number;
+  };
+}
+
+/** The runtime's context of a request. Hono throws if the app's caller gave it none. */
+export function executionOf(c: Context): ExecutionContext | undefined {
+  try {
+    return c.executionCtx as ExecutionContext;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Begins a call with a deadline in `timeoutMs`. */
+export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Call {
+  const traceparent = c.get("traceparent");
+  const tenant = c.get("tenant");
+  const limits = c.get("limits");
+  const now = world.now();
+  return {
+    env: c.env,
+    nodes: world.nodes(c.env),
+    deadline: now + timeoutMs,
+    // A request that waited for its tenant's share began before the wait: its client may have sent it again meanwhile.
+    beganAt: c.get("heldSince") ?? now,
+    place: placeOf(c.req.raw),
+    workingSet: workingSets.get(c.req.raw),
+    carried: {
+      ...(traceparent !== undefined && { traceparent }),
+      ...(tenant && { tenant }),
+      ...(limits && { limits }),
+    },
+  };
+}
+
+/** Begins a visit that ends within `timeoutMs`. Throws the problem `misconfigured`. */
+export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<Visit> {
+  const call = callOf(c, api.world, timeoutMs);
+  return { api, call, cluster: await clusterFor(api, call) };
+}

@@ -1,0 +1,123 @@
+import type { MiddlewareHandler } from "hono";
+import { concat } from "../../core/log/bytes.ts";
+import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
+import { chunkBytesMin } from "../../protocol/http/bounded-text.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { within } from "../../protocol/transport/time.ts";
+import { payers, SMALL_BYTES, workingSets } from "./payer.ts";
+
+/** How long a body may take to arrive, ms. */
+export const BODY_TIMEOUT_MS = 30_000;
+
+/** How many small chunks a body may have: enough for a batch that is written line by line. */
+const smallChunksMax = 4_096;
+
+/**
+ * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
+ * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-body` if it was cut off.
+ */
+export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
+  const encoding = request.headers.get("Content-Encoding");
+  if (encoding !== null && encoding.toLowerCase() !== "identity") {
+    throw new Problem("unsupported-media-type", "Compressed bodies are not accepted.");
+  }
+  const declared = request.headers.get("Content-Length");
+  if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
+  const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
+  if (declared !== null && body.length !== Number(declared)) throw cutOff();
+  // While the request waits for a node, it also has the batch that is made of the body, and the call that carries the batch.
+  if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
+  return body;
+}
+
+/** One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an attacker nothing. */
+function isReadAtOnce(request: Request): boolean {
+  const declared = request.headers.get("Content-Length");
+  return declared !== null && (Number(declared) <= SMALL_BYTES || !payers.has(request));
+}
+
+async function readAtOnce(request: Request): Promise<Uint8Array> {
+  const body = new Uint8Array(await request.arrayBuffer());
+  payers.get(request)?.payForBody(body.length);
+  return body;
+}
+
+async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  await readChunks(request, bytesMax, (chunk) => {
+    workingSets.get(request)?.add(chunk.length);
+    // A short chunk may be a view on a whole buffer of the runtime.
+    chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
+  });
+  return concat(chunks);
+}
+
+/**
+ * Gives the chunks of a body to `take`. Throws the problems `too-large` and
+ * `invalid-body`, and leaves the rest of the body unread.
+ */
+async function readChunks(
+  request: Request,
+  bytesMax: number,
+  take: (chunk: Uint8Array) => void,
+): Promise<void> {
+  if (request.body === null) return;
+  const reader: ReadableStreamDefaultReader<Uint8Array> = request.body.getReader();
+  try {
+    for (let [bytes, chunks] = [0, 1]; ; chunks += 1) {
+      const { done, value } = await reader.read();
+      if (done) return;
+      payers.get(request)?.payForBody(Math.max(value.length, chunkBytesMin));
+      bytes += value.length;
+      if (bytes > bytesMax) throw tooLarge(bytesMax);
+      if (chunks > smallChunksMax + bytes / chunkBytesMin)
+        throw new Problem("invalid-body", "The body comes in too many small chunks. Send larger ones.");
+      take(value);
+    }
+  } finally {
+    reader.releaseLock();
+  }
+}
+
+async function inTime<T>(reading: Promise<T>): Promise<T> {
+  const late = (): Problem => new Problem("body-timeout", "The body did not arrive in time.");
+  try {
+    return await within(BODY_TIMEOUT_MS, reading, late);
+  } catch (cause) {
+    throw cause instanceof Problem ? cause : cutOff(cause);
+  }
+}
+
+function tooLarge(bytesMax: number): Problem {
+  const detail = `The body has more than ${bytesMax} bytes.`;
+  return new Problem("too-large", detail, { members: { bytes_max: bytesMax } });
+}
+
+function cutOff(cause?: unknown): Problem {
+  return new Problem("invalid-body", "The body was cut off.", { cause });
+}
+
+/** How much of an unwanted body is read and dropped, bytes. */
+const unwantedBytesMax = 16_777_216;
+
+/**
+ * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
+ * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
+ */
+async function dropRestOf(request: Request): Promise<void> {
+  // No read has a body. To wait for one would only keep the answer in memory.
+  if (request.method === "GET" || request.method === "HEAD") return;
+  if (request.bodyUsed && isReadAtOnce(request)) return;
+  if (Number(request.headers.get("Content-Length")) > unwantedBytesMax) return;
+  const { body } = request;
+  if (body === null || body.locked) return;
+  // A failure means that the client is gone, so the answer does not matter.
+  const dropped = readChunks(request, unwantedBytesMax, () => {}).catch(() => body.cancel());
+  await inTime(dropped).catch(() => undefined);
+}
+
+/** Calls `dropRestOf` after the route. */
+export const finishBody: MiddlewareHandler = async (c, next) => {
+  await next();
+  await dropRestOf(c.req.raw);
+};

@@ -1,0 +1,99 @@
+import type { Context, Hono, MiddlewareHandler, Next } from "hono";
+import { cors } from "hono/cors";
+import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
+import type { AppEnv } from "./app-env.ts";
+import { type Origins, originsOf } from "./origins.ts";
+
+/** How long a preflight's answer may be kept, s. */
+const MAX_AGE_S = 86_400;
+
+/** The headers that pages of other origins may send to one of the two APIs, and read from its answers. */
+export interface OpenFace {
+  readonly allowHeaders: readonly string[];
+  readonly exposeHeaders: readonly string[];
+  /** The allowed origins if `CORS_ORIGINS` is not set; null: none. */
+  readonly originsByDefault: Origins | null;
+}
+
+/** The request headers that need a preflight, in both APIs. */
+export const requestHeaders: readonly string[] = [
+  "Authorization",
+  "Cache-Control",
+  "Content-Type",
+  "If-None-Match",
+  "Last-Event-ID",
+  "Producer-Epoch",
+  "Producer-Id",
+  "Producer-Seq",
+  "Traceparent",
+  "Tracestate",
+];
+
+/** Headers of problems, in both APIs. */
+export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
+
+export const nativeFace: OpenFace = {
+  allowHeaders: [...requestHeaders, "If-Match", "MCP-Protocol-Version", "Mcp-Method", "Mcp-Name"],
+  exposeHeaders: [
+    ...problemHeaders,
+    ...Object.keys({ ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs }),
+  ],
+  originsByDefault: null,
+};
+
+/**
+ * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `CORS_ORIGINS`. All answers carry its headers,
+ * problems too, and a preflight is answered at once. Tokens are in headers, never in cookies, so credentials are not
+ * allowed. Throws the problem `misconfigured`.
+ */
+export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandler<AppEnv> {
+  // A path without a route allows all methods, so that a page can read its 404.
+  const takenAt = (path: string): string[] => {
+    const taken = methodsAt(app, path);
+    return [...(taken.length === 0 ? allMethods : taken)];
+  };
+  const shared = async (c: Context<AppEnv>, next: Next, origins: Origins): Promise<Response | undefined> => {
+    const share = cors({
+      origin: origins === "*" ? origins : [...origins],
+      allowMethods: (_, { req }) => takenAt(req.path),
+      allowHeaders: [...face.allowHeaders],
+      exposeHeaders: [...face.exposeHeaders],
+      maxAge: MAX_AGE_S,
+    });
+    const preflight = await share(c, next);
+    if (preflight === undefined) return undefined;
+    const isAllowed = preflight.headers.has("Access-Control-Allow-Origin");
+    preflight.headers.set("Cache-Control", isAllowed ? `public, max-age=${MAX_AGE_S}` : "no-store");
+    return preflight;
+  };
+  return (c, next) => {
+    const origins = originsOf(c.env) ?? face.originsByDefault;
+    // Browsers do not apply CORS to WebSockets, and the answer that opens a WebSocket must not be changed.
+    if (origins === null || c.req.header("Upgrade") !== undefined) return next();
+    return shared(c, next, origins);
+  };
+}
+
+const methods = ["GET", "PUT", "POST", "DELETE"];
+
+/** All methods of all routes. A `HEAD` is served as a `GET`. */
+const allMethods: readonly string[] = withHead(methods);
+
+/** The methods of the routes of a path; none if it has no route. */
+export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {
+  const matches = methods.flatMap((method) => app.router.match(method, path)[0].map(([[, route]]) => route));
+  // A handler for all methods does not count: it is middleware, or only refuses requests.
+  const routes = matches.filter(({ method }) => methods.includes(method));
+  // The route of streams matches reserved paths too, so the longest pattern wins.
+  const depth = Math.max(...routes.map(depthOf));
+  const taken = routes.filter((route) => depthOf(route) === depth).map(({ method }) => method);
+  return withHead(methods.filter((method) => taken.includes(method)));
+}
+
+function depthOf({ path }: { readonly path: string }): number {
+  return path.split("/").length;
+}
+
+function withHead(names: readonly string[]): readonly string[] {
+  return names.flatMap((name) => (name === "GET" ? ["GET", "HEAD"] : [name]));
+}

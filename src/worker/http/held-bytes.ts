@@ -1,0 +1,173 @@
+import { viewOf } from "../../core/log/bytes.ts";
+import { Shares } from "../../protocol/transport/pace.ts";
+import { Clock } from "../../protocol/transport/time.ts";
+import type { Api } from "../../routing/visit.ts";
+import { BODY_TIMEOUT_MS } from "./body.ts";
+import { type Place, SMALL_BYTES } from "./payer.ts";
+
+/** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
+export const HELD_BYTES_MAX = 32 * 1_048_576;
+
+/** How long a place may make no progress before it expires, ms. No body takes longer. */
+const stallMsMax = BODY_TIMEOUT_MS;
+
+/** Who pays for a request. */
+export interface Sender {
+  readonly tenant: string;
+  /** Tells one anonymous reader from the others. */
+  readonly address?: string | undefined;
+}
+
+/** The bytes of an answer that several requests of one tenant may be sending. */
+interface SharedBuffer {
+  readonly key: string;
+  readonly bytes: Uint8Array;
+  /** The reference counts, by address. */
+  readonly references: Map<Sender["address"], number>;
+}
+
+interface Holding extends Sender {
+  readonly drop: () => void;
+  /** What it holds beside `shared`. */
+  bytes: number;
+  shared: SharedBuffer | null;
+  expiresAt: number;
+  isClosed: boolean;
+}
+
+/**
+ * Shares the memory of one isolate between tenants: bodies, pages, and answers that are not read yet. A request whose client hangs
+ * up may run no more code, not even a timer. So a request that finds no room closes the expired places.
+ */
+export class HeldBytes {
+  readonly #tenants = new Shares(HELD_BYTES_MAX);
+  /** A shared buffer counts for each of its addresses, so the total of these shares means nothing. */
+  readonly #addresses = new Shares(HELD_BYTES_MAX);
+  /** The places that hold bytes now. */
+  readonly #holdings = new Set<Holding>();
+  /** The newest buffer with each key. So an answer is compared with one buffer at most. */
+  readonly #buffers = new Map<string, SharedBuffer>();
+  readonly #clock: Clock;
+
+  constructor(now: () => number) {
+    this.#clock = new Clock(now);
+  }
+
+  /** What all tenants hold, bytes. */
+  get total(): number {
+    return this.#tenants.total;
+  }
+
+  /** Opens an empty place. `drop` is called if it expires. */
+  place({ tenant, address }: Sender, drop: () => void = () => {}): Place {
+    const holding = { tenant, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
+    return {
+      hold: (bytes) => this.#hold(holding, bytes),
+      share: (bytes) => this.#share(holding, bytes),
+      close: () => this.#close(holding),
+    };
+  }
+
+  #hold(holding: Holding, bytes: number): boolean {
+    if (holding.isClosed) return false;
+    holding.expiresAt = this.#clock.now() + stallMsMax;
+    if (holding.shared !== null && bytes > 0) return true;
+    // A larger answer counts as the limit, because otherwise it would never be served.
+    const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
+    const more = counted - holding.bytes;
+    if (more > 0 && !this.#findRoom(() => this.#fits(holding, more, more))) return false;
+    this.#resize(holding, counted);
+    return true;
+  }
+
+  #share(holding: Holding, bytes: Uint8Array): Uint8Array | null {
+    if (!this.#hold(holding, 0)) return null;
+    const { tenant, address } = holding;
+    const key = `${bytes.length} ${bytes.subarray(0, 64)} ${tenant}`;
+    const known = this.#buffers.get(key);
+    const same = known !== undefined && isEqual(known.bytes, bytes) ? known : null;
+    const references: SharedBuffer["references"] = same?.references ?? new Map();
+    const ofTenant = (): number => (references.size > 0 ? 0 : sizeOf(bytes));
+    const ofAddress = (): number => (references.has(address) ? 0 : sizeOf(bytes));
+    // Each reader also has one piece of its own in the runtime.
+    const fits = () => this.#fits(holding, ofTenant() + SMALL_BYTES, ofAddress() + SMALL_BYTES);
+    if (!this.#findRoom(fits)) return null;
+    this.#resize(holding, SMALL_BYTES);
+    this.#tenants.take(tenant, ofTenant());
+    if (address !== undefined) this.#addresses.take(address, ofAddress());
+    references.set(address, (references.get(address) ?? 0) + 1);
+    // `bytes` may be a view on a much larger buffer.
+    holding.shared = same ?? { key, bytes: bytes.slice(), references };
+    this.#buffers.set(key, holding.shared);
+    return holding.shared.bytes;
+  }
+
+  /** The rule of `Shares` holds for an address too: it never takes more than it leaves to the rest of its tenant. */
+  #fits({ tenant, address }: Sender, ofTenant: number, ofAddress: number): boolean {
+    const left = address === undefined ? 0 : this.#addresses.heldBy(address) + ofAddress;
+    return this.#tenants.hasRoom(tenant, ofTenant + left);
+  }
+
+  #findRoom(fits: () => boolean): boolean {
+    if (fits()) return true;
+    const now = this.#clock.now();
+    for (const holding of this.#holdings) {
+      if (holding.expiresAt > now) continue;
+      this.#close(holding);
+      holding.drop();
+    }
+    return fits();
+  }
+
+  #close(holding: Holding): void {
+    holding.isClosed = true;
+    this.#resize(holding, 0);
+  }
+
+  #resize(holding: Holding, bytes: number): void {
+    if (bytes === holding.bytes) return;
+    const { tenant, address, shared } = holding;
+    if (shared !== null) this.#release(holding, shared);
+    this.#tenants.take(tenant, bytes);
+    this.#tenants.giveBack(tenant, holding.bytes);
+    if (address !== undefined) {
+      this.#addresses.take(address, bytes);
+      this.#addresses.giveBack(address, holding.bytes);
+    }
+    holding.bytes = bytes;
+    holding.shared = null;
+    if (bytes > 0) this.#holdings.add(holding);
+    else this.#holdings.delete(holding);
+  }
+
+  #release({ tenant, address }: Sender, shared: SharedBuffer): void {
+    const { key, bytes, references } = shared;
+    const left = (references.get(address) ?? 0) - 1;
+    references.set(address, left);
+    if (left > 0) return;
+    references.delete(address);
+    if (address !== undefined) this.#addresses.giveBack(address, sizeOf(bytes));
+    if (references.size > 0) return;
+    this.#tenants.giveBack(tenant, sizeOf(bytes));
+    if (this.#buffers.get(key) === shared) this.#buffers.delete(key);
+  }
+}
+
+const sizeOf = ({ length }: Uint8Array): number => Math.min(length, HELD_BYTES_MAX - SMALL_BYTES);
+
+/** Compares arrays of the same length, four bytes at a time. The first word may overlap the second. */
+function isEqual(one: Uint8Array, other: Uint8Array): boolean {
+  const [a, b] = [viewOf(one), viewOf(other)];
+  for (let at = one.length - 4; at > 0; at -= 4)
+    if (a.getInt32(at, true) !== b.getInt32(at, true)) return false;
+  return a.getInt32(0, true) === b.getInt32(0, true);
+}
+
+const ofIsolates = new WeakMap<Api, HeldBytes>();
+
+/** The bytes that all requests of an isolate hold, in front of the cache and behind it. */
+export function heldBytesOf(api: Api): HeldBytes {
+  const held = ofIsolates.get(api) ?? new HeldBytes(() => api.world.now());
+  ofIsolates.set(api, held);
+  return held;
+}

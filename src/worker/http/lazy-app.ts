@@ -1,0 +1,87 @@
+import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
+import { type Handler, Hono } from "hono";
+import type { Result, Router } from "hono/router";
+import { RegExpRouter } from "hono/router/reg-exp-router";
+import { TrieRouter } from "hono/router/trie-router";
+import { isStreamPath, routingPath } from "../../protocol/http/scope.ts";
+import type { AppEnv } from "./app-env.ts";
+
+/** Adds something to the document of the API. */
+export type Description = (document: OpenAPIRegistry) => void;
+
+/** What a module adds to the app: handlers, and their descriptions for the document. */
+export class Routes {
+  readonly descriptions: Description[] = [];
+  readonly #handlers = new Map<string, Handler<AppEnv>>();
+
+  /** `path` is written as in the document: `/v1/logs/{log}`. */
+  on(method: string, path: string, handler: Handler<AppEnv>): void {
+    this.#handlers.set(`${method} ${path}`, handler);
+  }
+
+  at(method: string, path: string): Handler<AppEnv> {
+    const handler = this.#handlers.get(`${method} ${path}`);
+    if (handler === undefined) throw new Error(`no module serves ${method} ${path}`);
+    const head = method === "get" ? this.#handlers.get(`head ${path}`) : undefined;
+    return head === undefined ? handler : (c, next) => (c.req.method === "HEAD" ? head : handler)(c, next);
+  }
+}
+
+/** Imports a module, and adds its routes. */
+export type Load = (routes: Routes) => Promise<void>;
+
+/**
+ * An app that loads a module when the first request for one of its routes comes, or when somebody asks for the document.
+ * So a new isolate starts fast, and a node never loads the API.
+ */
+export class LazyApp extends Hono<AppEnv> {
+  readonly #modules: (() => Promise<Routes>)[] = [];
+
+  /** Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. */
+  load(served: readonly string[], load: Load): void {
+    let loaded: Routes | undefined;
+    // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may never settle.
+    const routes = async (): Promise<Routes> => {
+      if (loaded !== undefined) return loaded;
+      const added = new Routes();
+      await load(added);
+      loaded ??= added;
+      return loaded;
+    };
+    this.#modules.push(routes);
+    for (const route of served) {
+      const [method = "", path = ""] = route.split(" ");
+      let handler: Handler<AppEnv> | undefined;
+      const serve: Handler<AppEnv> = async (c, next) => {
+        handler ??= (await routes()).at(method, path);
+        return handler(c, next);
+      };
+      this.on(method, routingPath(path), serve);
+    }
+  }
+
+  /** The descriptions of all routes for the document, in the order of the routes. */
+  async descriptions(): Promise<readonly Description[]> {
+    const all = await Promise.all(this.#modules.map((routes) => routes()));
+    return all.flatMap(({ descriptions }) => descriptions);
+  }
+}
+
+/**
+ * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given these, it would
+ * refuse all routes. So it gets only the other routes.
+ */
+export class FaceRouter<T> implements Router<T> {
+  readonly name = "FaceRouter";
+  readonly #all = new TrieRouter<T>();
+  readonly #native = new RegExpRouter<T>();
+
+  add(method: string, path: string, handler: T): void {
+    this.#all.add(method, path, handler);
+    if (!isStreamPath(path)) this.#native.add(method, path, handler);
+  }
+
+  match(method: string, path: string): Result<T> {
+    return (isStreamPath(path) ? this.#all : this.#native).match(method, path);
+  }
+}

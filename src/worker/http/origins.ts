@@ -1,0 +1,127 @@
+import type { Context, MiddlewareHandler, Next } from "hono";
+import { Problem } from "../../protocol/http/problem.ts";
+import { type Env, isOpen } from "../../protocol/platform/env.ts";
+import type { AppEnv } from "./app-env.ts";
+
+/** Web origins (RFC 6454) whose pages may use the API: all of them, or these. */
+export type Origins = "*" | ReadonlySet<string>;
+
+/** The variable `CORS_ORIGINS`; null if it is not set. Throws the problem `misconfigured`. */
+export function originsOf({ CORS_ORIGINS: text = "" }: Pick<Env, "CORS_ORIGINS">): Origins | null {
+  const list = text.trim();
+  if (list === "") return null;
+  return list === "*" ? list : new Set(list.split(",").map(checked));
+}
+
+export function includesOrigin(origins: Origins | null, origin: string): boolean {
+  return origins === "*" || origins?.has(origin) === true;
+}
+
+/** Whether a text is an origin as a browser sends it. A page from a file has no origin. */
+function isOrigin(text: string): boolean {
+  return originIn(text) === text;
+}
+
+/** An entry of `CORS_ORIGINS` must be spelled as a browser sends it, because origins are compared byte by byte. */
+function checked(entry: string): string {
+  const text = entry.trim();
+  if (isOrigin(text)) return text;
+  const origin = originIn(text);
+  const how = origin === null ? "Write a list like https://app.example, or * alone." : `Write ${origin}.`;
+  throw new Problem("misconfigured", `CORS_ORIGINS has "${text}", which is not an origin. ${how}`);
+}
+
+/** The origin of a URL, as a browser would send it; null if it has none. Native apps have schemes of their own. */
+function originIn(text: string): string | null {
+  const url = URL.parse(text);
+  if (url === null || url.host === "" || url.host.includes("*")) return null;
+  return `${url.protocol}//${url.host}`;
+}
+
+/** Names (RFC 6761 §6.3) and addresses of the machine itself. */
+const loopbackHost = /^(?:(?:[^.]+\.)*localhost|127(?:\.\d+){3}|\[::1\])$/;
+
+/** How most URLs of a local cluster begin. They need not be parsed. */
+const usualLoopback = /^http:\/\/(?:127\.0\.0\.1|localhost):\d+\//;
+
+/** Whether a URL, or an origin, belongs to the machine itself. */
+export function isLoopback(text: string): boolean {
+  if (usualLoopback.test(text)) return true;
+  const url = URL.parse(text);
+  return url !== null && loopbackHost.test(url.hostname);
+}
+
+/**
+ * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use the cluster, because
+ * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of `CORS_ORIGINS` are admitted,
+ * and so are clients that are not browsers. The host name is checked too: a page can point its own host name at this machine (DNS
+ * rebinding), and then has the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
+ */
+export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => {
+  if (!isOpen(c.env)) return next();
+  const allowed = originsOf(c.env);
+  const { method, url } = c.req;
+  const page = c.req.header("Origin");
+  if (method !== "OPTIONS") {
+    // Other host names can't be allowed one by one: if the project has a custom domain, wrangler puts it into every request.
+    if (!isLoopback(url) && allowed !== "*")
+      throw refused(`does not serve ${new URL(url).host}. To use that name,`);
+    if (page !== undefined && !isLoopback(page) && !includesOrigin(allowed, page))
+      throw refused(
+        isOrigin(page)
+          ? `is for this machine alone. Put ${page} into CORS_ORIGINS, or`
+          : `is for this machine alone. Serve the page from http://localhost, or`,
+      );
+  }
+  await next();
+  keepApart(c);
+};
+
+function refused(what: string): Problem {
+  return new Problem("origin-refused", `This cluster needs no token, so it ${what} set ADMIN_TOKEN.`);
+}
+
+/**
+ * The request for the site's own `authorize`: without cookies if it comes from another origin. A page of another origin can't
+ * read the answers, but it could use the cookie to write, or to open a socket.
+ */
+export function withoutForeignCookie(request: Request): Request {
+  const { url, method } = request;
+  const own = new URL(url).origin;
+  if ((request.headers.get("Origin") ?? own) === own) return request;
+  const headers = new Headers(request.headers);
+  headers.delete("Cookie");
+  return new Request(url, { method, headers });
+}
+
+/**
+ * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
+ * page, so pages of other origins are refused, unless they are in `CORS_ORIGINS`. Only `authorize` knows who may see an answer,
+ * so a cache may keep an answer only for one caller, and must revalidate it each time. Other sites can't show or run the contents
+ * of a log. Throws the problem `origin-refused`.
+ */
+export const guardSiteLogin: MiddlewareHandler<AppEnv> = (c, next) =>
+  c.env.mount?.authorize === undefined ? next() : guarded(c, next);
+
+async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
+  const own = new URL(c.req.url).origin;
+  const origin = c.req.header("Origin") ?? own;
+  if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
+    const detail = `The page is of ${origin}, which is neither this site nor one of its CORS_ORIGINS.`;
+    throw new Problem("origin-refused", detail);
+  }
+  await next();
+  // The answer that opens a WebSocket must not be changed.
+  if (c.res.status === 101) return;
+  const kept = c.res.headers.get("Cache-Control") ?? "no-store";
+  c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");
+  c.header("Cross-Origin-Resource-Policy", "same-origin");
+  keepApart(c);
+}
+
+/** Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API without a token. */
+function keepApart(c: Context): void {
+  const { status, headers } = c.res;
+  if (status !== 101 && !headers.has("Content-Security-Policy"))
+    c.header("Content-Security-Policy", "sandbox");
+}

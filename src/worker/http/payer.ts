@@ -1,0 +1,274 @@
+/**
+ * The account of one request. Whatever it holds counts against its sender: a body or a page in its `WorkingSet`, and then the
+ * answer in `UnreadBytes`. `test/accounting` checks that for every route.
+ */
+import type { MiddlewareHandler } from "hono";
+import { Problem } from "../../protocol/http/problem.ts";
+
+/** A body or an answer up to this size needs no `Place`, bytes. The fixed cost of a request covers such an answer. */
+export const SMALL_BYTES = 65_536;
+
+/** The account of a request's tenant in this isolate. */
+export interface Payer {
+  /** Pays for bytes that have arrived. */
+  payForBody(bytes: number): void;
+  payForAnswer(bytes: number): void;
+  /** Waits until the tenant is within its share of the time. */
+  turn(): Promise<void>;
+  /** Opens an empty place. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
+  place(drop?: () => void): Place;
+}
+
+/** A part of the isolate's memory that one body or one answer holds. */
+export interface Place {
+  /** Sets the size of the place, and postpones its expiry. False: the tenant has no room for more, or the place is closed. */
+  hold(bytes: number): boolean;
+  /**
+   * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's places with equal bytes share that copy, so
+   * nobody may change it. Null: as false for `hold`.
+   */
+  share(bytes: Uint8Array): Uint8Array | null;
+  close(): void;
+}
+
+/** The payer of each request of a tenant. A request with a token for all logs has none. */
+export const payers = new WeakMap<Request, Payer>();
+
+/** What a request holds until it has made its answer, or the next page of it: its body, and the pages that it has read. */
+export class WorkingSet {
+  readonly #request: Request;
+  readonly #place: Place;
+  #bytes = 0;
+  #isWatching = false;
+
+  constructor(request: Request, place: Place) {
+    this.#request = request;
+    this.#place = place;
+  }
+
+  /** Throws the problem `too-many-requests` if the sender has no room. */
+  add(bytes: number): void {
+    if (!this.tryAdd(bytes, 0)) throw noRoom();
+  }
+
+  /** Adds bytes if the sender then still has room for `spare` more. */
+  tryAdd(bytes: number, spare: number): boolean {
+    const sum = this.#bytes + bytes;
+    if (sum > SMALL_BYTES) {
+      if (!this.#place.hold(sum + spare)) return false;
+      this.#place.hold(sum);
+      // The runtime ends the handler of a client that hangs up, so nobody would call `clear`.
+      if (!this.#isWatching) this.#request.signal.addEventListener("abort", () => this.#place.close());
+      this.#isWatching = true;
+    }
+    this.#bytes = sum;
+    return true;
+  }
+
+  clear(): void {
+    this.#bytes = 0;
+    this.#place.hold(0);
+  }
+}
+
+/** The working set of each request of a tenant, also behind the cache. */
+export const workingSets = new WeakMap<Request, WorkingSet>();
+
+/** The requests whose handlers have paid for their answers. */
+const paid = new WeakSet<Request>();
+
+/**
+ * Clears the working set when the handler is done, and charges for JSON that it has read, such as a list. The answer to a write is
+ * never refused: a refusal says that nothing has happened.
+ */
+export const settleAccount: MiddlewareHandler = async (c, next) => {
+  await next();
+  const { raw } = c.req;
+  workingSets.get(raw)?.clear();
+  if (raw.method !== "GET" || !payers.has(raw) || paid.has(raw)) return;
+  const { res } = c;
+  if (res.status !== 200 || !res.headers.get("Content-Type")?.startsWith("application/json")) return;
+  const bytes = new Uint8Array(await res.arrayBuffer());
+  // Otherwise Hono would copy the headers to the problem that `paidBody` may throw.
+  c.res = undefined;
+  c.res = new Response(paidBody(raw, bytes), res);
+};
+
+/** The problem of a tenant that gets no place. */
+export function noRoom(): Problem {
+  const detail = "This tenant has too many bytes in unfinished bodies and unread answers.";
+  return new Problem("too-many-requests", detail);
+}
+
+/**
+ * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a place, and go to the runtime in small pieces,
+ * because bytes that the runtime has taken can't be counted or dropped any more.
+ */
+export class UnreadBytes {
+  readonly #place: Place | undefined;
+  #pieces: Uint8Array[] = [];
+  #bytes = 0;
+  #isDropped = false;
+  #isShared = false;
+
+  /** `dropped` is called if the place expires. It must do no I/O. */
+  constructor(payer: Payer | undefined, dropped?: () => void) {
+    this.#place = payer?.place(() => {
+      this.#isDropped = true;
+      this.#pieces = [];
+      dropped?.();
+    });
+  }
+
+  /** Whether the reader has taken all bytes so far. */
+  get isRead(): boolean {
+    return this.#bytes === 0;
+  }
+
+  /** Whether the place has expired. Then bytes are missing, and the answer must break off. */
+  get isDropped(): boolean {
+    return this.#isDropped;
+  }
+
+  /** Adds a chunk. False: there is no room, and nothing was added. */
+  add(chunk: Uint8Array): boolean {
+    if (this.#place?.hold(this.#bytes + chunk.length) === false) return false;
+    this.#bytes += chunk.length;
+    if (this.#place === undefined || chunk.length <= SMALL_BYTES) this.#pieces.push(chunk);
+    // The pieces are copies: a view would keep the whole chunk in memory.
+    else
+      for (let at = 0; at < chunk.length; at += SMALL_BYTES)
+        this.#pieces.push(chunk.slice(at, at + SMALL_BYTES));
+    return true;
+  }
+
+  /** As `add`, if all bytes so far are read. The readers of equal pages share one copy. */
+  addPage(page: Uint8Array): boolean {
+    this.#isShared = page.length > SMALL_BYTES;
+    if (this.#place === undefined || !this.#isShared) return this.add(page);
+    const shared = this.#place.share(page);
+    if (shared === null) return false;
+    this.#bytes = shared.length;
+    for (let at = 0; at < shared.length; at += SMALL_BYTES)
+      this.#pieces.push(shared.subarray(at, at + SMALL_BYTES));
+    return true;
+  }
+
+  /** Gives the next bytes to the reader. */
+  giveTo(controller: ReadableStreamDefaultController<Uint8Array>): void {
+    const isAll = this.#place === undefined || this.#bytes <= SMALL_BYTES;
+    for (const piece of this.#pieces.splice(0, isAll ? this.#pieces.length : 1)) {
+      this.#bytes -= piece.length;
+      // The runtime may detach the buffer that it gets, or keep it after the place is closed.
+      controller.enqueue(this.#isShared ? piece.slice() : piece);
+    }
+    this.#place?.hold(this.#bytes);
+  }
+
+  /** Gives the place back, because the reader is gone. */
+  close(): void {
+    this.#pieces = [];
+    this.#place?.close();
+  }
+}
+
+/** The error of an answer whose bytes were dropped. */
+export function readTooLate(): Error {
+  return new Error("the reader took nothing for too long, and its room was needed");
+}
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+/** The body of an answer with these bytes. A tenant pays, and holds a place until it has read them. Throws `too-many-requests`. */
+export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
+  const payer = payers.get(request);
+  if (payer !== undefined) paid.add(request);
+  if (payer === undefined || bytes.length <= SMALL_BYTES) return bytes;
+  const answer = new PaidAnswer(request, payer, null);
+  if (!answer.take(bytes)) throw noRoom();
+  return answer.bodyFor(request, bytes.length);
+}
+
+/**
+ * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
+ * Later pages wait for the tenant's share of the time. If a later page gets no place, `whenFull` says what happens.
+ */
+export async function paidPages(
+  request: Request,
+  stream: ReadableStream<Uint8Array>,
+  whenFull: Pages["whenFull"],
+): Promise<ReadableStream<Uint8Array>> {
+  const payer = payers.get(request);
+  if (payer === undefined) return stream;
+  paid.add(request);
+  const reader: Pages["reader"] = stream.getReader();
+  const answer = new PaidAnswer(request, payer, { reader, whenFull });
+  const { value: first = new Uint8Array() } = await reader.read();
+  if (answer.take(first)) return answer.bodyFor(request);
+  await reader.cancel();
+  throw noRoom();
+}
+
+interface Pages {
+  readonly reader: ReadableStreamDefaultReader<Uint8Array>;
+  /** Use `end` only if each page tells the reader where to continue. */
+  readonly whenFull: "end" | "break off";
+}
+
+/** An answer for a tenant: one page, and maybe later ones. */
+class PaidAnswer {
+  readonly #payer: Payer;
+  readonly #workingSet: WorkingSet | undefined;
+  readonly #unread: UnreadBytes;
+  #later: Pages | null;
+
+  constructor(request: Request, payer: Payer, later: Pages | null) {
+    this.#workingSet = workingSets.get(request);
+    this.#payer = payer;
+    this.#later = later;
+    this.#unread = new UnreadBytes(payer, () => {
+      this.#later = null;
+    });
+  }
+
+  /** Pays for a page, and keeps it if there is room. The tenant pays in either case, because the work is done. */
+  take(page: Uint8Array): boolean {
+    this.#payer.payForAnswer(page.length);
+    this.#workingSet?.clear();
+    return this.#unread.addPage(page);
+  }
+
+  /** The runtime sends `length` as `Content-Length`, so that a client notices an answer that breaks off. */
+  bodyFor({ method }: Request, length?: number): ReadableStream<Uint8Array> {
+    // Nobody reads or cancels the body of an answer to HEAD.
+    if (method === "HEAD") this.#unread.close();
+    const source = {
+      ...(length !== undefined && { expectedLength: length }),
+      pull: (controller: ReadableStreamDefaultController<Uint8Array>) => this.#pull(controller),
+      cancel: () => this.#cancel(),
+    };
+    return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 });
+  }
+
+  async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    if (this.#unread.isDropped) throw readTooLate();
+    while (this.#unread.isRead && this.#later !== null) await this.#readPage(this.#later);
+    if (this.#unread.isRead) controller.close();
+    else this.#unread.giveTo(controller);
+  }
+
+  async #readPage({ reader, whenFull }: Pages): Promise<void> {
+    await this.#payer.turn();
+    const { done, value } = await reader.read().finally(() => this.#workingSet?.clear());
+    if (!done && this.take(value)) return;
+    await this.#cancel();
+    if (!done && whenFull === "break off") throw noRoom();
+  }
+
+  async #cancel(): Promise<void> {
+    const reader = this.#later?.reader;
+    this.#later = null;
+    this.#unread.close();
+    await reader?.cancel();
+  }
+}

@@ -1,0 +1,66 @@
+import type { Context, MiddlewareHandler, Next } from "hono";
+import { Problem } from "../../protocol/http/problem.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import type { AppEnv } from "./app-env.ts";
+
+/**
+ * Writes a line to the Worker's log for some requests; the variable `LOG_REQUESTS` sets their share. Each node that serves such a
+ * request writes a line too, with the same ids. Throws the problem `misconfigured`.
+ */
+export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
+  const share = loggedShare(c.env);
+  if (share === 0) return next();
+  const trace = traceContextOf(c.req.header("traceparent"));
+  return isSampled(trace, share) ? logged(c, next, trace) : next();
+};
+
+async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Promise<void> {
+  c.set("traceparent", traceparentOf(trace));
+  const beganAt = Date.now();
+  await next();
+  const { method, path } = c.req;
+  const ids = { trace_id: trace.traceId, request_id: trace.requestId, ray: c.req.header("cf-ray") };
+  const outcome = c.error instanceof Problem ? c.error.kind : c.res.status < 400 ? "ok" : "error";
+  // Without the query, which can hold a token.
+  const what = { method, path, status: c.res.status, outcome, duration_ms: Date.now() - beganAt };
+  console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
+}
+
+function loggedShare({ LOG_REQUESTS: text = "0" }: Pick<Env, "LOG_REQUESTS">): number {
+  const share = Number(text);
+  if (text.trim() !== "" && share >= 0 && share <= 1) return share;
+  throw new Problem("misconfigured", `LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`);
+}
+
+/** Which trace a request belongs to (W3C Trace Context §3.2), and the request's own id in that trace. */
+interface TraceContext {
+  /** 32 hexadecimal digits. */
+  readonly traceId: string;
+  /** 16 hexadecimal digits: the id of this request's span. */
+  readonly requestId: string;
+}
+
+/** Version 00 has exactly these parts; later ones may have more, and there is no version ff. */
+const form = /^(?!ff|00.{53}-)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
+
+/** The context of a request: in the trace of its `traceparent`, or in a new trace if the header is absent or invalid. */
+export function traceContextOf(traceparent: string | undefined): TraceContext {
+  const [, traceId = randomHex(16)] = form.exec(traceparent ?? "") ?? [];
+  return { traceId, requestId: randomHex(8) };
+}
+
+/** The header for requests that this one causes. Its flag says that the trace is recorded. */
+export const traceparentOf = ({ traceId, requestId }: TraceContext): string =>
+  `00-${traceId}-${requestId}-01`;
+
+/** Whether a trace is in the sampled `share` of all traces. It depends only on the trace's id, so all isolates agree. */
+export function isSampled({ traceId }: TraceContext, share: number): boolean {
+  // The last digits are random, also in the ids of older tracers.
+  return Number.parseInt(traceId.slice(-13), 16) < share * 2 ** 52;
+}
+
+function randomHex(bytes: number): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (byte) =>
+    byte.toString(16).padStart(2, "0"),
+  ).join("");
+}

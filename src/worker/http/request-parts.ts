@@ -1,0 +1,61 @@
+import type { Context } from "hono";
+import { decodeBase64Url, encodeBase64Url } from "hono/utils/encode";
+import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
+import { invalidRequest, validated } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { ACCESS_TOKEN } from "../auth/credential.ts";
+
+/** The headers that a schema describes. Throws the problem `invalid-request`. */
+export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): z.output<T> {
+  const given: Record<string, string> = {};
+  for (const name of Object.keys(schema.shape)) {
+    const value = c.req.header(name);
+    if (value !== undefined) given[name] = value;
+  }
+  return validated(schema, "header", given);
+}
+
+/** The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ. */
+export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
+  if (!c.req.url.includes("?")) return {};
+  const twice = Object.entries(c.req.queries()).filter(([, values = []]) => values.length > 1);
+  const issues = twice.map(([name]) => ({ path: [name], message: "is given more than once" }));
+  if (issues.length > 0) throw invalidRequest("query", issues);
+  return c.req.query();
+}
+
+/** The query parameter for a browser's `EventSource` or `WebSocket`, which can't send `Authorization`. */
+export const accessTokenQuery = {
+  [ACCESS_TOKEN]: z.string().optional().openapi({
+    description: "The token of a follower that can't send a header. It must expire within an hour.",
+  }),
+};
+
+/** The query of a list of `things`. Its cursor is decoded to the last name of the page before, which `name` must accept. */
+export const listQuery = (things: string, name: z.ZodType<string>) => ({
+  limit: naturalParameter(1, 1_000)
+    .default(100)
+    .openapi({ description: `The most ${things} in a page.`, default: 100 }),
+  cursor: parsedText(
+    (cursor) => name.safeParse(nameIn(cursor)).data ?? null,
+    "is not a cursor of this server",
+  )
+    .optional()
+    .describe("The `cursor` of the page before."),
+});
+
+/** The member of a list's answer that gives the next `cursor`. */
+export const cursorOutput = z.string().nullable().describe("Asks for the next page; null on the last one.");
+
+const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
+
+/** The cursor of the next page, for a page that ends with `name`. */
+export function cursorOf(name: string): string {
+  return encodeBase64Url(new TextEncoder().encode(name).buffer);
+}
+
+/** The name in a cursor; empty if the cursor is malformed. */
+function nameIn(cursor: string): string {
+  const isBase64 = cursor.length % 4 === 0 && cursorPattern.test(cursor);
+  return isBase64 ? new TextDecoder().decode(decodeBase64Url(cursor)) : "";
+}

@@ -1,0 +1,191 @@
+import type { Context } from "hono";
+import { unpack } from "../../core/log/packed.ts";
+import type { ProblemOutput } from "../../protocol/http/openapi.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import type { ProblemName } from "../../protocol/http/problem-table.ts";
+import { clusterNameFrom } from "../../protocol/http/scope.ts";
+import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
+import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import { within } from "../../protocol/transport/time.ts";
+import { assertWithin } from "../../routing/refusal.ts";
+import type { Api } from "../../routing/visit.ts";
+import { STRANGERS } from "../auth/strangers.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { noRoom, workingSets } from "../http/payer.ts";
+import {
+  cacheOf,
+  freshS,
+  METADATA_HEADER,
+  type PageCache,
+  type PageMetadata,
+  readWish,
+  requestOf,
+  type Wish,
+} from "./page-cache.ts";
+import { mayGrow, type OpenBell, type Pages } from "./page-reader.ts";
+
+type Options = Pick<Wish, "limit" | "max_bytes" | "until"> & { readonly timeout_ms: number };
+
+/** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
+const callsMax = 28;
+
+/** What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at most eight. */
+const anonymous = {
+  /** No page begins after this many calls. */
+  callsMax: 6,
+  /** Each poll of a quiet log wakes its nodes. */
+  emptyPollsMax: 2,
+  /** The wait of each poll, ms. It gives the longest window. */
+  waitMs: 20_000,
+};
+
+/** A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms. */
+const [roomPollMs, roomWaitMsMax] = [50, 5_000];
+
+/** The room that arriving pages leave for the answers that are made of them, bytes. */
+const spareBytes = 2 * 1_048_576;
+
+/** An answer of the cache whose body is not read yet. */
+interface UnreadPage extends PageMetadata {
+  readonly response: Response;
+}
+
+/** Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the cache joins them. */
+const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
+
+/** The problems that would tell a stranger which names exist. */
+const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
+
+/** Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads the same way. */
+export class CachedReader implements Pages {
+  readonly #c: Context<AppEnv>;
+  readonly #api: Api;
+  readonly #openBell: OpenBell;
+  readonly #options: Options;
+  readonly #subject: Pick<Wish, "cluster" | "log" | "tenant">;
+  #calls = 0;
+  #emptyPolls = 0;
+  /** The log's first record, if a read has found earlier ones trimmed. */
+  #earliest: number | undefined;
+
+  constructor(c: Context<AppEnv>, api: Api, log: string, options: Options, openBell: OpenBell) {
+    this.#c = c;
+    this.#api = api;
+    this.#openBell = openBell;
+    this.#options = options;
+    this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
+  }
+
+  /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
+  async page(from: PageStart, waitMs: number): Promise<FoundPage> {
+    const { world } = this.#api;
+    const { limit, max_bytes, until = Infinity } = this.#options;
+    const latest = world.now() + waitMs;
+    // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if clocks differ.
+    const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
+    const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
+    // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
+    const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
+    const wish = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
+    const { page, index } = await this.#read(wish);
+    // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
+    const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
+    if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
+    // The index would tell a stranger how busy the other logs are.
+    return { page, index: this.#subject.tenant === STRANGERS ? 0 : index };
+  }
+
+  /** Throws as `page`, and `too-many-requests` once the request has used up its calls. An event stream then ends. */
+  async follow(seq: number, waitMs: number): Promise<Page> {
+    const isAnonymous = this.#subject.tenant === STRANGERS;
+    const isSpent = isAnonymous
+      ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
+      : this.#calls >= callsMax;
+    if (isSpent) throw new Problem("too-many-requests", "The request can read no more pages.");
+    const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
+    if (isEmpty(page)) this.#emptyPolls += 1;
+    return page;
+  }
+
+  close(): void {}
+
+  /** Throws the problems of a read. A stranger gets the refusal of its token for each log that is not public. */
+  async #read(wish: Wish): Promise<FoundPage> {
+    const cache = cacheOf(this.#c);
+    try {
+      if (cache !== null) return await this.#readCached(cache, wish);
+      this.#calls += 1;
+      return await readWish(wish, this.#c, this.#api, this.#openBell, this.#options.timeout_ms);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
+      if (error.kind === "trimmed") this.#earliest = Number(error.options.members?.earliest);
+      throw (absences.includes(error.kind) && this.#c.get("refusal")) || error;
+    }
+  }
+
+  /**
+   * Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
+   * last, so no request holds them while it waits.
+   */
+  async #readCached(cache: PageCache, wish: Wish): Promise<FoundPage> {
+    let kept = await this.#open(cache, { ...wish, afterTrim: this.#earliest });
+    try {
+      if (!kept.isSettled) return await this.#load(kept);
+      const head = await this.#open(cache, {
+        ...this.#subject,
+        from: { at: "tail" },
+        limit: 1,
+        max_bytes: 1,
+      });
+      const { page: present } = await this.#load(head);
+      if (kept.life !== head.life) {
+        discard(kept);
+        kept = await this.#open(cache, { ...wish, life: head.life });
+      }
+      // A page that was read after the head needs no proof.
+      if (kept.life !== head.life || kept.index >= head.index) return await this.#load(kept);
+      assertWithin(wish.from, present, wish.log);
+      const { from, next, complete, batches } = (await this.#load(kept)).page;
+      return { page: { ...present, from, next, complete, batches }, index: head.index };
+    } finally {
+      discard(kept);
+    }
+  }
+
+  async #open(cache: PageCache, wish: Wish): Promise<UnreadPage> {
+    this.#calls += 1;
+    const waitMs = Math.max(0, (wish.endsAt ?? 0) - this.#api.world.now());
+    const response = await this.#inTime(cache.fetch(requestOf(wish)), waitMs);
+    const metadata = response.headers.get(METADATA_HEADER);
+    if (metadata !== null) return { ...(JSON.parse(metadata) as PageMetadata), response };
+    throw await this.#inTime(problemIn(response));
+  }
+
+  /** Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free. */
+  async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
+    const workingSet = workingSets.get(this.#c.req.raw);
+    // The runtime has the chunks of a body until it has joined them.
+    for (let ms = 0; workingSet?.tryAdd(2 * bytes, spareBytes) === false; ms += roomPollMs) {
+      if (ms >= Math.min(roomWaitMsMax, this.#options.timeout_ms)) throw noRoom();
+      await this.#api.world.sleep(roomPollMs);
+    }
+    return { page: unpack(await this.#inTime(response.bytes()))[0] as Page, index };
+  }
+
+  #inTime<T>(answer: Promise<T>, waitMs = 0): Promise<T> {
+    const silence = (cause?: unknown) => new Problem("unavailable", "The cache did not answer.", { cause });
+    return within(this.#options.timeout_ms + waitMs, answer, silence).catch((cause: unknown) => {
+      throw silence(cause);
+    });
+  }
+}
+
+function discard({ response }: UnreadPage): void {
+  if (!response.bodyUsed) response.body?.cancel().catch(() => undefined);
+}
+
+async function problemIn(response: Response): Promise<Problem> {
+  const { type, detail, title: _, status: __, ...members } = await response.json<ProblemOutput>();
+  return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
+}

@@ -1,0 +1,111 @@
+import type { Context } from "hono";
+import { clusterNameOf } from "../../core/log/slot.ts";
+import { nullIfProblem, Problem } from "../../protocol/http/problem.ts";
+import { prefixOf } from "../../protocol/platform/env.ts";
+import { pongText } from "../../protocol/sessions/messages.ts";
+import {
+  encodeOpening,
+  positionAt,
+  SESSION_PROTOCOL,
+  type SocketOpening,
+} from "../../protocol/sessions/protocol.ts";
+import type { FoundPage } from "../../protocol/transport/answers.ts";
+import type { Carried, NodeAddress } from "../../protocol/transport/requests.ts";
+import { TransportError } from "../../protocol/transport/transport-error.ts";
+import { failureProblem, limitReached } from "../../routing/attempts.ts";
+import { HedgedCalls, hedgeMsOf, keepAliveMsOf } from "../../routing/hedging.ts";
+import type { Visit } from "../../routing/visit.ts";
+import { offeredProtocols } from "../auth/credential.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { keepAlive } from "./keep-alive.ts";
+import type { Bell } from "./page-reader.ts";
+
+/** The longest wait for one node if there are others, ms. */
+const attemptMsMax = 2_000;
+
+/** The sub-protocol to agree on; null if the client names none. Throws the problem `upgrade-required`. */
+export function protocolOf(c: Context<AppEnv>): string | null {
+  const offered = offeredProtocols(c);
+  if (offered === null) return null;
+  if (offered.includes(SESSION_PROTOCOL)) return SESSION_PROTOCOL;
+  // An offered sub-protocol may be a token, so the problem does not list the offered ones.
+  throw upgradeRequired(`The only sub-protocol here is ${SESSION_PROTOCOL}, and it is not offered.`);
+}
+
+/** The problem for a request that is not a WebSocket, or names another sub-protocol. */
+export function upgradeRequired(detail: string): Problem {
+  const headers = { Upgrade: "websocket", Connection: "Upgrade" };
+  return new Problem("upgrade-required", detail, { headers });
+}
+
+/**
+ * A WebSocket to the nearest node of the visit's group that accepts it. Throws the problems `no-leader`, `account-limit` and
+ * `too-many-requests`.
+ */
+export async function openSocket(
+  { api, call, cluster: group }: Visit,
+  opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
+): Promise<Response> {
+  const cluster = clusterNameOf(group.name);
+  const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
+  const { router, world } = api;
+  const calls = new HedgedCalls<Response | null>();
+  let [isFull, isOpen] = [false, false];
+  const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
+    const slow = router.silent.watch(node, {
+      hedgeMs: hedgeMsOf(call.env),
+      waitMs: 0,
+      now: () => world.now(),
+      onSlow,
+    });
+    const response = await call.nodes.socket(node, text, timeoutMs, slow).catch(nullIfLost);
+    if (response !== null) router.silent.answered(node, null);
+    if (isOpen) {
+      response?.webSocket?.accept();
+      response?.webSocket?.close(1000);
+    }
+    isOpen ||= response?.status === 101;
+    return response;
+  };
+  router.probe(call, group);
+  const hosts = [...router.hosts(call, group)];
+  for (;;) {
+    const leftMs = call.deadline - world.now();
+    const node = leftMs > 0 ? hosts.shift() : undefined;
+    if (node !== undefined) calls.start(node, (onSlow) => open(node, Math.min(leftMs, attemptMsMax), onSlow));
+    if (calls.size === 0 && !calls.hasNews)
+      throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
+    const response = await calls.next();
+    if (response === "slow") continue;
+    if (response?.status === 101) return response;
+    isFull ||= response?.status === 429;
+  }
+}
+
+function nullIfLost(error: unknown): null {
+  if (!(error instanceof TransportError)) throw error;
+  if (error.limit !== undefined) throw limitReached(error.limit);
+  return null;
+}
+
+/**
+ * Opens a bell, in the Worker: a tail that brings no records, and only tells that there is news after a page. Its socket
+ * hibernates, so the node is not billed while it waits. Null: no node accepts it.
+ */
+export async function openBell(at: Visit, log: string, after: FoundPage): Promise<Bell | null> {
+  // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
+  const grant = { actions: [], prefix: log, expiresAt: null };
+  const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
+  const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
+  if (socket === null) return null;
+  const ringing = new AbortController();
+  socket.addEventListener("message", ({ data }) => data === pongText || ringing.abort(data));
+  const stop = keepAlive(socket, keepAliveMsOf(at.call.env), () => ringing.abort("silent"));
+  for (const event of ["close", "error"] as const) socket.addEventListener(event, () => ringing.abort());
+  socket.accept();
+  const close = (): void => {
+    stop();
+    socket.close(1000);
+  };
+  return { rung: ringing.signal, close };
+}

@@ -1,0 +1,138 @@
+/**
+ * The side of the page cache that talks to the nodes. Cloudflare keeps and joins the answers of the entrypoint `TimberlineCache`,
+ * and this module makes them. `cached-reader.ts` asks for them. See decision 26.
+ */
+import { Context } from "hono";
+import { pack } from "../../core/log/packed.ts";
+import { TIMEOUT_MS } from "../../protocol/http/parameters.ts";
+import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { clusterNameFrom } from "../../protocol/http/scope.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
+import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import { type Api, clusterFor, newest } from "../../routing/visit.ts";
+import { STRANGERS } from "../auth/strangers.ts";
+import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
+import { heldBytesOf } from "../http/held-bytes.ts";
+import { WorkingSet, workingSets } from "../http/payer.ts";
+import { type OpenBell, PageReader } from "./page-reader.ts";
+
+/** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
+export const FRESH_S = 2;
+
+/** How long the cache keeps a settled page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
+export const SETTLED_S = 3_600;
+
+/** What a reader asks the cache for. All of it is in the URL, so it is the key. The reader's token is checked before. */
+export interface Wish {
+  /** Only changes the key, so that no page of an earlier cluster is served under a new name. */
+  readonly cluster: string;
+  readonly log: string;
+  /** The tenant that pays for the work of the nodes. */
+  readonly tenant: string;
+  readonly from: PageStart;
+  readonly until?: number | undefined;
+  readonly limit: number;
+  readonly max_bytes: number;
+  /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
+  readonly endsAt?: number | undefined;
+  /** Changes the key, if the cache has the page of another life. Only a page of this life is settled under that key. */
+  readonly life?: string;
+  /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
+  readonly afterTrim?: number | undefined;
+}
+
+/** The header with the `PageMetadata` of an answer, as JSON. */
+export const METADATA_HEADER = "Timberline-Page";
+
+/** What a reader knows of a page in the cache before it takes the page into memory. */
+export interface PageMetadata extends Pick<FoundPage, "index"> {
+  /** The length of the packed page. */
+  readonly bytes: number;
+  /** Pages with the same `life` agree on each record. It changes with a deletion, a restore and a split. */
+  readonly life: string;
+  /** Whether it is kept for `SETTLED_S`. Then its records may be gone by now. */
+  readonly isSettled: boolean;
+}
+
+/** The entrypoint `TimberlineCache`, as the Worker calls it. */
+export interface PageCache {
+  fetch(request: Request): Promise<Response>;
+  purge(tag: string): Promise<void>;
+}
+
+export const requestOf = (wish: Wish): Request =>
+  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(wish))}`);
+
+/** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
+export function cacheOf(c: Context<AppEnv>): PageCache | null {
+  if (c.env.JURISDICTION) return null;
+  return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
+}
+
+/**
+ * Asks the cache to drop the pages of a log. Nothing waits for this, because no promise depends on it:
+ * Cloudflare allows only a few purges a minute.
+ */
+export function purge(c: Context<AppEnv>, log: string): void {
+  const purged = cacheOf(c)?.purge(`${clusterNameFrom(c.env)}/${log}`);
+  if (purged !== undefined) c.executionCtx.waitUntil(purged.catch(() => undefined));
+}
+
+/** How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one allows no cache. */
+export const freshS = ({ state }: Page): number =>
+  (state.ttlSeconds ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
+
+/** Answers a request of `requestOf` with a packed `Page`, or with a problem, which no cache keeps. */
+export async function answerWish(
+  request: Request,
+  env: Env,
+  api: Api,
+  openBell: OpenBell,
+): Promise<Response> {
+  try {
+    const wish: Wish = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
+    const c = new Context<AppEnv>(request, { env });
+    c.set("tenant", wish.tenant);
+    if (wish.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).place(wish)));
+    const { page, index, life } = await readWish(wish, c, api, openBell, TIMEOUT_MS);
+    const isSettled = (wish.life ?? life) === life && isFinal(wish.from, page);
+    const body = pack([page]) as Uint8Array<ArrayBuffer>;
+    const metadata: PageMetadata = { index, life, isSettled, bytes: body.length };
+    const headers = {
+      // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
+      "Cache-Control": `s-maxage=${isSettled ? SETTLED_S : freshS(page)}`,
+      "Cache-Tag": `${wish.cluster}/${wish.log}`,
+      [METADATA_HEADER]: JSON.stringify(metadata),
+    };
+    return new Response(body, { headers });
+  } catch (error) {
+    return problemResponse(error instanceof Problem ? error : internalProblem(error));
+  } finally {
+    workingSets.get(request)?.clear();
+  }
+}
+
+/** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
+export async function readWish(
+  wish: Wish,
+  c: Context<AppEnv>,
+  api: Api,
+  openBell: OpenBell,
+  timeoutMs: number,
+): Promise<FoundPage & Pick<PageMetadata, "life">> {
+  const { world } = api;
+  const { log, from, tenant, endsAt = 0 } = wish;
+  const onlyPublic = tenant === STRANGERS;
+  const call = callOf(c, world, timeoutMs);
+  const cluster = await clusterFor(api, call);
+  const options = { ...wish, ...newest, timeout_ms: timeoutMs, onlyPublic };
+  const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
+  const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
+  const life = `${reader.group.name} ${page.log} ${page.state.changedAt.life}`;
+  return { page, index, life };
+}
+
+/** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */
+export const isFinal = (from: PageStart, page: Page): boolean =>
+  from.at === "seq" && !isEmpty(page) && (page.next < page.tail || page.state.closed);

@@ -1,0 +1,188 @@
+import type { Context } from "hono";
+import { type NodeId, toIndex } from "../../core/raft/types.ts";
+import { type FoundPage, isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
+import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import type { Cluster } from "../../routing/cluster.ts";
+import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
+import { type Consistency, found, renew, type Visit, waitWithin } from "../../routing/visit.ts";
+import type { Call } from "../../routing/world.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { callOf } from "../http/app-env.ts";
+
+/** How all pages of one request are read. */
+interface ReadOptions extends Consistency {
+  /** The most records of a page. */
+  readonly limit: number;
+  readonly max_bytes: number;
+  /** The end of the range, exclusive. Absent: the tail. */
+  readonly until?: number | undefined;
+  /** See `PageQuery`. */
+  readonly onlyPublic?: boolean;
+}
+
+/** Reads pages of one log: from the nodes, or through the cache. */
+export type Pages = Pick<PageReader, "page" | "follow" | "close">;
+
+/** Tells a reader that a log has news. */
+export interface Bell {
+  /** Aborts when there is news, or when the bell is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
+  readonly rung: AbortSignal;
+  close(): void;
+}
+
+/** Opens a bell in the visit's group. Null: there is none now. */
+export type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
+
+/**
+ * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no bell.
+ */
+const briefMs = 1_000;
+
+/**
+ * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for
+ * a bell.
+ */
+export class PageReader {
+  readonly #c: Context<AppEnv>;
+  readonly #at: Visit;
+  readonly #log: string;
+  readonly #options: ReadOptions;
+  /** The committed index of the last page. A later page is never older, even if it comes from another node. */
+  #seenIndex: number;
+  #group: Cluster;
+  /** The node of the last page. */
+  #node: NodeId | undefined;
+  readonly #openBell: OpenBell;
+  /** If the last page reached the tail: the empty page that follows it. */
+  #end: FoundPage | null = null;
+  /** The bell that is open at `#end`. */
+  #bell: Bell | null = null;
+
+  /** Each page has a call of its own, so the deadline of `at` does not count. */
+  constructor(c: Context<AppEnv>, at: Visit, log: string, options: ReadOptions, openBell: OpenBell) {
+    this.#openBell = openBell;
+    this.#c = c;
+    this.#at = at;
+    this.#log = log;
+    this.#options = options;
+    this.#seenIndex = options.min_index;
+    this.#group = at.cluster;
+  }
+
+  /** The group of the last page. A socket must open there: the page's index and its id of the log mean nothing in other groups. */
+  get group(): Cluster {
+    return this.#group;
+  }
+
+  /**
+   * Reads a page, and waits only if it is empty. The first read shows whether more can come, and how long the log lives.
+   * Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
+   */
+  page(from: PageStart, waitMs: number): Promise<FoundPage> {
+    return this.#read(from, waitMs, null).finally(() => this.close());
+  }
+
+  /**
+   * Reads a page after the first. At the tail it only waits, and does not wake the cluster. After a wait, the caller must `close`
+   * the reader. Throws as `page`.
+   */
+  async follow(seq: number, waitMs: number): Promise<Page> {
+    const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
+    return (await this.#read({ at: "seq", seq }, waitMs, known)).page;
+  }
+
+  /**
+   * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut off from the
+   * cluster, and would then hear of no new records.
+   */
+  atSameNode(call: Call): Call {
+    return { ...call, preferred: this.#node };
+  }
+
+  /** Gives up the bell. */
+  close(): void {
+    this.#bell?.close();
+    this.#bell = null;
+  }
+
+  async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
+    const { timeout_ms, consistency, until } = this.#options;
+    const call = callOf(this.#c, this.#at.api.world, timeout_ms);
+    const first = known ?? (await this.#ask(call, from, 0, consistency));
+    assertWithin(from, first.page, this.#log);
+    await renew(this.#visit(call), this.#log, first.page.state, true);
+    if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
+    // The deadline ends the wait also if it goes on in another node or group. Otherwise the log could expire meanwhile.
+    const ms = waitWithin(first.page.state, waitMs);
+    const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
+    // Records that came meanwhile may be trimmed already.
+    assertWithin(from, second.page, this.#log);
+    return second;
+  }
+
+  /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */
+  async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
+    const { world } = this.#at.api;
+    const { from: seq, timestamp } = empty.page;
+    const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
+    const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
+    const isNews = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
+    if (this.#bell === null) {
+      if (waitMs <= briefMs) return inNode(waitMs);
+      const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
+      if (isNews(soon)) return soon;
+      const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#group };
+      this.#bell = await this.#openBell(at, this.#log, empty);
+    }
+    const rung = this.#bell?.rung;
+    if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
+    if (rung?.aborted === false) return empty;
+    this.close();
+    if (rung?.reason === "moved" || rung?.reason === "silent") {
+      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new bell.
+      const { name } = this.#group;
+      const there = await inNode(0);
+      if (isNews(there)) return there;
+      if (this.#group.name !== name || rung.reason === "silent")
+        return this.#wait(call, there, endsAt - world.now());
+    }
+    // The node that answers may hear of the news later than the node that rang the bell.
+    return inNode(endsAt - world.now());
+  }
+
+  #visit(call: Call): Visit {
+    return { ...this.#at, call: this.atSameNode(call) };
+  }
+
+  /** Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`, or earlier. */
+  async #ask(
+    call: Call,
+    from: PageStart,
+    waitMs: number,
+    consistency: Consistency["consistency"],
+  ): Promise<FoundPage> {
+    const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null, onlyPublic } = this.#options;
+    const { world, groups } = this.#at.api;
+    const minIndex = toIndex(this.#seenIndex);
+    const range = { from, until, recordsMax, bytesMax };
+    const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
+    const answer = await groups.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
+      const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
+      return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
+    });
+    this.#seenIndex = answer.index;
+    this.#group = answer.group;
+    this.#node = answer.node;
+    const [page, index] = [found(answer, this.#log), answer.index];
+    // A node of an older version ignores `onlyPublic`.
+    if (onlyPublic && !page.state.isPublic) throw refusalProblem({ reason: "log-not-found" }, this.#log);
+    this.#end =
+      page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;
+    return { page, index };
+  }
+}
+
+/** Whether a page is empty, but more records can come. */
+export function mayGrow(page: Page, until: number = Number.POSITIVE_INFINITY): boolean {
+  return page.from === page.tail && page.from < until && !isEnd(page);
+}

@@ -1,0 +1,179 @@
+import { type LogId, toSeq } from "../../core/log/types.ts";
+import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
+import {
+  type ManyFormat,
+  pageBytes,
+  recordsOf,
+  snapshotJson,
+  snapshotMember,
+} from "../../protocol/records/page-body.ts";
+import { isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
+import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import { paidBody, paidPages, payers } from "../http/payer.ts";
+
+/** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
+export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
+  const headers = headersOf(asked, page, index);
+  if (asked.format === "raw") return rawRecord(request, page, headers);
+  const { before, after } = envelope(asked.format, page);
+  return new Response(paidBody(request, pageBytes(page, asked.format, before, after)), { headers });
+}
+
+type HeaderValues = Readonly<Record<string, string>>;
+
+function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
+  const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
+  return isSettled(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
+}
+
+/** The headers of every page, in every format. */
+export function pageHeaders(page: Page, index: number): HeaderValues {
+  return {
+    "Cache-Control": "no-store",
+    "X-Content-Type-Options": "nosniff",
+    "Timberline-Index": String(index),
+    "Timberline-Next": String(page.next),
+    "Timberline-Tail": String(page.tail),
+    "Timberline-Complete": String(page.complete),
+    "Timberline-Closed": String(isEnd(page)),
+    ...(page.state.ttlSeconds !== null && { "Timberline-TTL": String(page.state.ttlSeconds) }),
+  };
+}
+
+/** The texts around the records of a page, and between its parts. In NDJSON, a snapshot is the first line. */
+function envelope(format: ManyFormat, page: Page) {
+  const { snapshot } = page;
+  if (format !== "json")
+    return { before: snapshot ? `${snapshotJson(snapshot, true)}\n` : "", between: "", after: "" };
+  const { next, tail, complete } = page;
+  const rest = JSON.stringify({ next, tail, complete, closed: isEnd(page) });
+  return { before: `{${snapshotMember(page)}"records":[`, between: ",", after: `],${rest.slice(1)}` };
+}
+
+/** The bytes of one record; 204 if there is none yet. */
+function rawRecord(request: Request, page: Page, headers: HeaderValues): Response {
+  const [placed] = recordsOf(page);
+  if (placed === undefined) {
+    const { "Content-Type": _, ...others } = headers;
+    return new Response(null, { status: 204, headers: others });
+  }
+  const { seq, timestamp, record } = placed;
+  const place = { "Timberline-Seq": String(seq), "Timberline-Timestamp": String(timestamp) };
+  return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...place } });
+}
+
+/**
+ * A long read in one response: `first`, and the pages that `follow` gives for a sequence number. `follow` is called only
+ * after the reader has taken the previous page, so that a slow reader costs no memory. If a page can't be read, the response
+ * breaks off. Throws as `paidPages`.
+ */
+export async function longResponse(
+  request: Request,
+  asked: AskedPage & { readonly format: ManyFormat },
+  { page: first, index }: { readonly page: Page; readonly index: number },
+  follow: (seq: number) => Promise<Page>,
+): Promise<Response> {
+  const whole = wholePage(asked, first);
+  const { before } = envelope(asked.format, first);
+  const { between, after } = envelope(asked.format, whole);
+  // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would pay for it.
+  const ready = [pageBytes(first, asked.format, before)];
+  let { next } = first;
+  const add = (page: Page): void => {
+    if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
+    next = page.next;
+    ready.push(pageBytes(page, asked.format, between));
+  };
+  async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    yield ready.pop() as Uint8Array;
+    while (next < whole.next) {
+      await follow(next).then(add);
+      yield ready.pop() as Uint8Array;
+    }
+    if (after !== "") yield new TextEncoder().encode(after);
+  }
+  const body = await paidPages(request, streamOf(chunks(), payers.has(request) ? 0 : 1), "break off");
+  return new Response(body, { headers: headersOf(asked, whole, index) });
+}
+
+/** A page that spans all records of a long read. It has none of their bytes. */
+export function wholePage({ limit, until }: AskedPage, first: Page): Page {
+  const end = Math.min(until ?? first.tail, first.tail);
+  const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
+  return { ...withoutRecords(first), next, complete: next >= end };
+}
+
+/** The parts of a request that decide the records of a page and their form. */
+export interface AskedPage {
+  readonly from: PageStart;
+  readonly limit: number;
+  readonly max_bytes: number;
+  readonly until?: number | undefined;
+  readonly format: PageFormat;
+}
+
+/** Whether a page never changes: it begins at a sequence number, and ends before the tail. */
+function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
+  return from.at === "seq" && next < tail;
+}
+
+/**
+ * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't check tokens. `no-cache`,
+ * because the page must not outlive its records. `Vary` separates formats and tokens.
+ */
+export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
+  return {
+    "Cache-Control": "private, no-cache",
+    Vary: "Accept, Authorization",
+    ETag: tagOf(asked, log),
+  };
+}
+
+/** The life of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
+export function keptLife(asked: AskedPage, ifNoneMatch: string): string | null {
+  const end = `.${question(asked)}"`;
+  const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
+  return tag?.slice(1, -end.length) ?? null;
+}
+
+/**
+ * A tag contains all parameters of `asked`, and the life of the log, because another life has other records. The tag is weak for
+ * JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In the other formats no byte of the body ever changes.
+ */
+function tagOf(asked: AskedPage, log: LogId): string {
+  const tag = `"${log}.${question(asked)}"`;
+  return asked.format === "json" ? `W/${tag}` : tag;
+}
+
+function question({ from, limit, max_bytes, until, format }: AskedPage): string {
+  const seq = from.at === "seq" ? from.seq : from.at;
+  return [seq, until ?? "", limit, max_bytes, format].join(".");
+}
+
+/**
+ * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If `chunks` throws,
+ * the body breaks off.
+ */
+export function streamOf(
+  chunks: AsyncGenerator<Uint8Array, void, undefined>,
+  ahead = 1,
+): ReadableStream<Uint8Array> {
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        const { done, value } = await chunks.next();
+        if (done === true) controller.close();
+        else controller.enqueue(value);
+      },
+      async cancel() {
+        await chunks.return();
+      },
+    },
+    { highWaterMark: ahead },
+  );
+}
+
+/** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the prefix `W/`, because the comparison is weak. */
+export function entityTags(header: string): readonly string[] {
+  return header.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
+}

@@ -1,0 +1,101 @@
+import { instantOf } from "../../protocol/http/instant.ts";
+import { consistencyQuery, naturalParameter } from "../../protocol/http/parameters.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { PageStart } from "../../protocol/transport/requests.ts";
+import { accessTokenQuery } from "../http/request-parts.ts";
+
+const placePattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
+const timePrefix = "time:";
+
+/** The most records of one page. A longer read takes several pages. */
+export const PAGE_RECORDS_MAX = 10_000;
+
+/** The default of `max_bytes`. */
+export const PAGE_BYTES_DEFAULT = 1_048_576;
+
+const fromParameter = z
+  .string()
+  .transform((text, context): PageStart => {
+    const start = text.startsWith(timePrefix) ? timeStart(text.slice(timePrefix.length)) : placeStart(text);
+    if (typeof start !== "string") return start;
+    context.addIssue(start);
+    return z.NEVER;
+  })
+  .openapi({
+    type: "string",
+    description:
+      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
+  });
+
+export const readQuery = z
+  .strictObject({
+    ...consistencyQuery,
+    consistency: z
+      .enum(["linearizable", "local", "cached"])
+      .optional()
+      .openapi({
+        description: `${consistencyQuery.consistency.description} \`cached\`: what was true at most two seconds ago; it reaches no node if other readers ask the same. The default is \`linearizable\`. A public log without a token allows only \`cached\`, which is then the default.`,
+      }),
+    ...accessTokenQuery,
+    from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
+    until: naturalParameter()
+      .optional()
+      .describe("Where a page ends: it has no record at or after this sequence number."),
+    limit: naturalParameter(1)
+      .optional()
+      .openapi({
+        description: `The most records of a page: 1000 by default, 1 for raw bytes. More than ${PAGE_RECORDS_MAX} make a long read, which comes in one streamed answer.`,
+      }),
+    max_bytes: naturalParameter(1, 4_194_304).optional().openapi({
+      description:
+        "The most stored bytes of a page, in whole batches. A page always has at least one batch. Without a token, the default is also the most. Not for a long read.",
+      default: PAGE_BYTES_DEFAULT,
+    }),
+    wait: naturalParameter(0, 30_000).default(0).openapi({
+      description:
+        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000; without a token it is 16,000. Not for a WebSocket.",
+      default: 0,
+    }),
+    lastEventId: z.string().optional().openapi({
+      description:
+        "For events: the same as `Last-Event-ID`, which wins if both are sent. Some replacements of `EventSource` send it.",
+    }),
+  })
+  .refine(({ limit = 0, max_bytes }) => max_bytes === undefined || limit <= PAGE_RECORDS_MAX, {
+    path: ["max_bytes"],
+    message: `is not for a limit of more than ${PAGE_RECORDS_MAX}`,
+  })
+  .refine(({ from, until }) => until === undefined || from.at !== "seq" || from.seq <= until, {
+    path: ["until"],
+    message: "must not be less than from",
+  })
+  .refine(({ from, until }) => until === undefined || from.at !== "snapshot", {
+    path: ["until"],
+    message: "is not for from=snapshot: the snapshot may lie beyond it",
+  });
+
+export const readHeaders = z.object({
+  "last-event-id": z
+    .string()
+    .optional()
+    .describe("The id of the last event that arrived. The events continue after it."),
+  "if-none-match": z.string().optional().describe("The `ETag` of a cached page: 304 if it is still valid."),
+});
+
+export type ReadQuery = z.infer<typeof readQuery>;
+
+/** A place in a log, or an error text. */
+function placeStart(text: string): PageStart | string {
+  if (!placePattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
+  if (text === "earliest" || text === "tail" || text === "snapshot") return { at: text };
+  const number = Number(text);
+  if (!Number.isSafeInteger(number)) return "must be at most 2^53 - 1";
+  return text.startsWith("-") ? { at: "last", count: -number } : { at: "seq", seq: number };
+}
+
+/** A time, or an error text. */
+function timeStart(text: string): PageStart | string {
+  const timestamp = instantOf(text);
+  if (timestamp !== null) return { at: "time", timestamp };
+  return "must be time: and ms since the epoch, or an RFC 3339 date and time with its offset, from 1970 on";
+}

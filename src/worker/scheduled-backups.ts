@@ -1,0 +1,79 @@
+import { Connection } from "../client/connection.ts";
+import { download } from "../client/download-backup.ts";
+import { frame, Pieces } from "../core/backup/frames.ts";
+import { Position } from "../core/backup/parts.ts";
+import { clusterNameFrom } from "../protocol/http/scope.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import { serveOwn } from "./own-client.ts";
+
+/**
+ * Backs up the cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups.
+ * @param at the time of the schedule, ms since the epoch
+ */
+export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
+  const { BACKUPS: bucket } = env;
+  if (bucket === undefined) throw new Error("There is no bucket for backups: bind one as BACKUPS.");
+  const kept = keptOf(env);
+  const cluster = clusterNameFrom(env);
+  const connection = new Connection({
+    url: "https://timberline",
+    fetch: (url, init) => serveOwn(new Request(url, init), env),
+  });
+  await backUp(connection, cluster, bucket, at);
+  await removeOld(bucket, cluster, kept);
+}
+
+function keptOf({ BACKUPS_KEEP: text = "30" }: Env): number {
+  const kept = Number(text);
+  if (Number.isSafeInteger(kept) && kept > 0 && kept <= keptMax) return kept;
+  throw new Error(`BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`);
+}
+
+/** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
+const pieceBytes = 8_388_608;
+
+/** Writes a backup to a bucket. It appears there only once it is complete. */
+async function backUp(connection: Connection, cluster: string, bucket: R2Bucket, at: number): Promise<void> {
+  const upload = await bucket.createMultipartUpload(keyOf(cluster, at));
+  const waiting = new Pieces();
+  const uploaded: R2UploadedPart[] = [];
+  const send = async (size: number): Promise<void> => {
+    const piece = waiting.take(size);
+    if (piece !== null && size > 0) uploaded.push(await upload.uploadPart(uploaded.length + 1, piece));
+  };
+  const destination = {
+    position: new Position(),
+    async append(payload: Uint8Array): Promise<void> {
+      waiting.push(frame(payload));
+      while (waiting.length >= pieceBytes) await send(pieceBytes);
+    },
+  };
+  try {
+    await download(connection, destination);
+    await send(waiting.length);
+    await upload.complete(uploaded);
+  } catch (error) {
+    // Otherwise the uploaded parts would be billed until the bucket drops them, after a week.
+    await upload.abort();
+    throw error;
+  }
+}
+
+/** The name of a backup in the bucket. The names of one cluster sort by time. */
+export const keyOf = (cluster: string, at: number): string =>
+  `${cluster}/${new Date(at).toISOString()}.backup`;
+
+/** Whether a key comes from `keyOf`. The bucket may have other objects too. */
+const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
+
+/** The most backups that can be kept. A listing has at most 1,000 objects, the oldest first, so one listing is enough. */
+const keptMax = 900;
+
+/** Removes all but the newest `kept` backups of a cluster. `kept` is at most `keptMax`. */
+async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
+  const { objects } = await bucket.list({ prefix: `${cluster}/` });
+  const keys = objects.map(({ key }) => key).filter(isKey);
+  const old = keys.slice(0, -kept);
+  // R2 refuses an empty list of keys.
+  if (old.length > 0) await bucket.delete(old);
+}

@@ -1,0 +1,211 @@
+import { JSON_TYPE } from "../../core/log/decide-append.ts";
+import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../core/log/limits.ts";
+import type { LogRecord } from "../../core/log/records.ts";
+import { createCommand, plainSettings } from "../../core/log/state.ts";
+import type { CreateCommand, LogState } from "../../core/log/types.ts";
+import { assertMayFork } from "../../protocol/auth/grant.ts";
+import { problemContent } from "../../protocol/http/openapi.ts";
+import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { parseOffset } from "../../protocol/http/stream-offset.ts";
+import { invalidParameter } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { prefixOf } from "../../protocol/platform/env.ts";
+import { recordsOf } from "../../protocol/records/page-body.ts";
+import { bytesRecord } from "../../protocol/records/record-input.ts";
+import { ask, carryOut, newest, type Visit } from "../../routing/visit.ts";
+import { route } from "../http/api-route.ts";
+import { purge } from "../reading/page-cache.ts";
+import { headersTold } from "./header-docs.ts";
+import { closingHeader, endHeaders } from "./headers.ts";
+import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
+import { creationRefusal, sourceName, streamParams } from "./request.ts";
+
+/** The headers of `PUT` with the stream's settings (§5.1). */
+export const createHeaders = z.object({
+  "stream-ttl": naturalParameter(0, TTL_SECONDS_MAX)
+    .optional()
+    .describe("The stream expires when it was not used for this long, s."),
+  "stream-expires-at": z.iso
+    .datetime({ offset: true, message: "must be an RFC 3339 timestamp" })
+    .transform((text) => Math.min(Math.max(0, Date.parse(text)), EXPIRES_AT_MAX))
+    .optional()
+    .describe("When the stream expires. Not together with `Stream-TTL`."),
+  "stream-closed": closingHeader,
+  "stream-forked-from": z
+    .string()
+    .optional()
+    .describe("The source of a fork: the path of another stream on this server."),
+  "stream-fork-offset": parsedText(parseOffset, "must be an offset of this server")
+    .optional()
+    .describe("Where in its source the fork begins; by default at the source's end."),
+  "stream-fork-sub-offset": naturalParameter()
+    .optional()
+    .describe("How many messages, or bytes, after `Stream-Fork-Offset` the fork begins."),
+});
+
+type CreateHeaders = z.infer<typeof createHeaders>;
+
+const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
+
+/** `PUT`: creates a stream, or a fork of one, unless it exists with these settings (§4.2, §5.1). */
+export const createStream = route({
+  summary: "Create a stream, or a fork of one",
+  description:
+    "Idempotent. The stream begins with the body, and keeps the body's type. The default type is `application/octet-stream`; a fork takes the type of its source.",
+  allows: "admin",
+  params: streamParams,
+  query: null,
+  headers: createHeaders,
+  content: { content: messageDocs.given },
+  responses: {
+    200: { description: "The stream exists already, with these settings.", headers: headersTold(...end) },
+    201: { description: "The stream was created.", headers: headersTold(...end, "Location") },
+    409: {
+      description:
+        "A stream with other settings exists; or the source of a fork is deleted, or has another type.",
+      content: problemContent,
+    },
+  },
+  async handle({ c, params: { path: name }, headers, grant, visit }) {
+    const expiry = expiryOf(headers);
+    const wish = forkWishOf(headers, (path) => sourceName(c, path));
+    const given = contentTypeOf(c.req.raw.headers);
+    if (wish !== null) assertMayFork(grant, wish.sourceName);
+    const body = await readMessages(c.req.raw);
+    const at = await visit();
+    // If a fork has no source, the leader reports that.
+    const source = given === null && wish !== null ? await stateOf(at, wish.sourceName) : null;
+    const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
+    const records = toRecords(body, contentType);
+    const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(at, contentType, wish);
+    const settings = { ...plainSettings, ...expiry, contentType };
+    const { "stream-closed": closed } = headers;
+    const batch = toBatch([...first, ...records]);
+    const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
+    const { fresh, tail, state } = await carryOut(at, command, creationRefusal).catch((error: unknown) =>
+      explainExisting(at, command, error),
+    );
+    return c.body(null, fresh ? 201 : 200, {
+      ...endHeaders(tail, state.closed),
+      "Content-Type": state.contentType ?? DEFAULT_TYPE,
+      ...(fresh ? { Location: new URL(prefixOf(c.env) + c.req.path, c.req.url).href } : {}),
+    });
+  },
+});
+
+/** `DELETE` (§5.4). */
+export const deleteStream = route({
+  summary: "Delete a stream and its messages",
+  description: "Its forks keep the messages that they share with it.",
+  allows: "admin",
+  params: streamParams,
+  query: null,
+  responses: { 204: { description: "The stream is deleted." } },
+  async handle({ c, params, visit }) {
+    await carryOut(await visit(), { kind: "delete", name: params.path });
+    purge(c, params.path);
+    return c.body(null, 204);
+  },
+});
+
+/** When the stream expires. Throws the problem `invalid-request` if both headers are given. */
+export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
+  const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
+  if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
+  throw invalidParameter("header", "stream-ttl", "excludes Stream-Expires-At: give one");
+}
+
+/** The source of a fork. Without an anchor, the fork has all of the source. */
+interface ForkWish {
+  readonly sourceName: string;
+  readonly anchor: number | null;
+  /** How many messages, or bytes, after the anchor the fork begins. */
+  readonly subOffset: number;
+  /** The anchor's byte, if it lies within a record. */
+  readonly byte: number;
+}
+
+/**
+ * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the problem
+ * `invalid-request`.
+ */
+export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
+  const {
+    "stream-forked-from": from,
+    "stream-fork-offset": anchor,
+    "stream-fork-sub-offset": subOffset,
+  } = headers;
+  const place = { anchor: anchor?.seq ?? null, subOffset: subOffset ?? 0, byte: anchor?.byte ?? 0 };
+  if (from !== undefined) return { sourceName: nameOf(from), ...place };
+  if (anchor === undefined && subOffset === undefined) return null;
+  const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
+  throw invalidParameter("header", path, "needs Stream-Forked-From");
+}
+
+/** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */
+const nowhere = Number.MAX_SAFE_INTEGER;
+
+/**
+ * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
+ * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
+ */
+async function forked(visit: Visit, contentType: string | null, { byte, ...wish }: ForkWish) {
+  const { sourceName, anchor } = wish;
+  const subOffset = wish.subOffset + byte;
+  const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...wish, subOffset, at }, first });
+  if (subOffset === 0) return cut(null);
+  if (anchor === null) return cut(nowhere);
+  // JSON has no offsets within a record, because its sub-offset counts messages.
+  if (contentType === JSON_TYPE) return cut(byte > 0 ? nowhere : Math.min(nowhere, anchor + subOffset));
+  const record = await recordAt(visit, sourceName, anchor);
+  if (record === null || record.length < subOffset) return cut(nowhere);
+  return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
+}
+
+/** The state of a stream; null if there is no such stream. */
+async function stateOf(visit: Visit, name: string): Promise<LogState | null> {
+  const { result } = await ask(visit, { kind: "describe", name }, newest);
+  return result.kind === "description" ? result.state : null;
+}
+
+/** The bytes of a record of the source; null if it has no record there. */
+async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8Array | null> {
+  const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
+  const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
+  const { result } = await ask(visit, query, newest);
+  if (result.kind !== "page" || result.from !== seq) return null;
+  const [placed] = recordsOf(result);
+  return placed?.record.value ?? null;
+}
+
+/** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
+async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
+  if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
+  // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
+  const state = await stateOf(visit, command.name).catch(() => null);
+  if (state === null) throw error;
+  const differing = differences(command, state);
+  const detail = `The stream ${command.name} exists with other settings: ${differing.join("; ")}.`;
+  throw new Problem(error.kind, detail, error.options);
+}
+
+function differences({ settings, closed, fork }: CreateCommand, state: LogState): readonly string[] {
+  const compared = [
+    ["its type", state.contentType, settings.contentType],
+    ["Stream-TTL", state.ttlSeconds, settings.ttlSeconds],
+    ["Stream-Expires-At", timeOf(state.expiresAt), timeOf(settings.expiresAt)],
+    ["Stream-Closed", state.closed, closed],
+    ["Stream-Forked-From", state.fork?.sourceName ?? null, fork?.sourceName ?? null],
+  ] as const;
+  // A fork inherits the settings that it does not ask for.
+  const differing = compared.filter(([, has, asked]) => has !== asked && (fork === null || asked !== null));
+  if (differing.length === 0) return ["it begins at another place of its source"];
+  return differing.map(
+    ([what, has, asked]) => `${what} is ${has ?? "not set"}, and ${asked ?? "none"} was asked for`,
+  );
+}
+
+function timeOf(at: number | null): string | null {
+  return at === null ? null : new Date(at).toISOString();
+}

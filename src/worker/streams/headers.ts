@@ -1,0 +1,21 @@
+import type { ProducerTuple } from "../../core/log/types.ts";
+import { formatOffset } from "../../protocol/http/stream-offset.ts";
+import * as z from "../../protocol/http/zod.ts";
+
+/** `Stream-Closed: true`; any other value counts as absent (§4.1). */
+export const closingHeader = z
+  .string()
+  .optional()
+  .transform((value) => value?.toLowerCase() === "true")
+  .describe("`true`: this request closes the stream. That can't be undone.");
+
+/** The end of a stream or of a page, and whether the stream is closed there. */
+export function endHeaders(next: number, closed: boolean): Record<string, string> {
+  return { "Stream-Next-Offset": formatOffset(next), ...(closed ? { "Stream-Closed": "true" } : {}) };
+}
+
+/** The state of a producer (§5.2.1): `seq` is the number of its newest batch. */
+export function progressHeaders(producer: ProducerTuple | null, seq: number | null): Record<string, string> {
+  if (producer === null) return {};
+  return { "Producer-Epoch": String(producer.epoch), "Producer-Seq": String(seq ?? producer.seq) };
+}

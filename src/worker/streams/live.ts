@@ -1,0 +1,175 @@
+import type { Context } from "hono";
+import type { LogId } from "../../core/log/types.ts";
+import { nullIfProblem } from "../../protocol/http/problem.ts";
+import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
+import type { Page } from "../../protocol/transport/requests.ts";
+import { lastsWithin } from "../../routing/visit.ts";
+import type { World } from "../../routing/world.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { paidBody, paidPages } from "../http/payer.ts";
+import type { Pages } from "../reading/page-reader.ts";
+import { kindOf } from "./messages.ts";
+import { pageBody } from "./page-content.ts";
+import { cacheHeaders, pageHeaders, type Start } from "./reader.ts";
+import { PageEvents } from "./sse-events.ts";
+
+/** How long a long poll waits, ms. */
+export const LONG_POLL_MS = 20_000;
+
+/** A request that follows a stream. */
+export interface Live {
+  /** The first page, read when the request arrived. */
+  readonly first: Page;
+  readonly start: Start;
+  /** The cursor of the last answer. */
+  readonly cursor: number | null;
+  readonly reader: Pages;
+  readonly world: World;
+  /** When the request's token expires, ms since the epoch; null: never. */
+  readonly expiresAt: number | null;
+}
+
+/** `live=long-poll` (§5.7): the current messages, or the next ones within `waitMs`. */
+export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number): Promise<Response> {
+  const { start, world, cursor } = request;
+  const page = await nextRecords(request, waitMs).finally(() => request.reader.close());
+  const { "Content-Type": contentType, ...headers } = pageHeaders(page);
+  headers["Stream-Cursor"] = String(nextCursor(cursor, world.now(), world.random()));
+  if (isEmpty(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
+  Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(page, start));
+  // If the read starts within a record, the first page is never empty. So `start.byte` belongs to this page.
+  const body = pageBody(page, kindOf(page.state.contentType), start.byte);
+  return c.body(paidBody(c.req.raw, body), 200, headers);
+}
+
+/** The first page with records. The page is empty if the stream is closed, the poll times out, or the token expires. */
+async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<Page> {
+  const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
+  let page = first;
+  while (isEmpty(page) && !isEnd(page)) {
+    const leftMs = deadline - world.now();
+    if (leftMs <= 0) break;
+    page = await reader.follow(page.next, leftMs);
+  }
+  return page;
+}
+
+/** When a live request ends: after `ms`, or earlier if the stream has a short time to live or the token expires. */
+function deadlineOf({ state }: Page, now: number, ms: number, expiresAt: number | null): number {
+  return Math.min(now + lastsWithin(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
+}
+
+/** `live=sse` (§5.8). */
+export async function serverSentEvents(
+  c: Context<AppEnv>,
+  { first, start, cursor, reader, world, expiresAt }: Live,
+): Promise<Response> {
+  const kind = kindOf(first.state.contentType);
+  // The cursor begins above the reader's cursor, and never falls.
+  const floor = nextCursor(cursor, world.now(), world.random());
+  const events = new PageEvents(kind, start.byte);
+  const source = {
+    expiresAt,
+    now: () => world.now(),
+    follow: (seq: number, waitMs: number) => reader.follow(seq, waitMs),
+    close: () => reader.close(),
+    eventsOf: (page: Page) => events.of(page, Math.max(floor, nextCursor(null, world.now(), 0))),
+  };
+  return c.body(await paidPages(c.req.raw, eventStream(first, source), "end"), 200, {
+    "Content-Type": "text/event-stream",
+    "Cache-Control": "no-cache",
+    ...(kind === "binary" ? { "Stream-SSE-Data-Encoding": "base64" } : {}),
+  });
+}
+
+/** How long an event stream lasts, ms. Then its reader connects again, maybe to a nearer node (§10.2). */
+export const STREAM_MS = 60_000;
+
+/** How long an event stream is silent before it sends a sign of life, ms. */
+const QUIET_MS = 15_000;
+
+/** The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the free plan. */
+const PAGES_MAX = 250;
+
+/** What an event stream reads from. */
+export interface EventSource {
+  /** When the reader's token expires, ms since the epoch; null: never. */
+  readonly expiresAt: number | null;
+  /** The current time, ms. */
+  now(): number;
+  /** Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early. */
+  follow(seq: number, waitMs: number): Promise<Page>;
+  eventsOf(page: Page): string;
+  /** No more pages are needed. */
+  close(): void;
+}
+
+const utf8 = new TextEncoder();
+
+/**
+ * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the last one, so that a
+ * slow reader costs no memory. The events end at the end of a closed stream, when their time or their pages are used up, when the
+ * token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
+ */
+export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
+  const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
+  // No page is kept once it is sent, so a waiting reader costs almost no memory.
+  let ready: Page | null = first;
+  let reading: Promise<Page | null> = Promise.resolve(null);
+  let seq: number = first.next;
+  const { log } = first;
+  let pages = 0;
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        if (ready === null) reading = nextPage(source, log, seq, deadline);
+        const page = ready ?? (await reading);
+        reading = Promise.resolve(null);
+        ready = null;
+        if (page !== null) controller.enqueue(utf8.encode(source.eventsOf(page)));
+        seq = page?.next ?? seq;
+        pages += 1;
+        if (page !== null && !isEnd(page) && source.now() < deadline && pages < PAGES_MAX) return;
+        source.close();
+        controller.close();
+      },
+      // Closes only after the read. A close during a wait would look like a lost node, and the wait would move to another node.
+      cancel: () => void reading.finally(() => source.close()).catch(() => {}),
+    },
+    { highWaterMark: 0 },
+  );
+}
+
+/** The next page; null if there is none, or if the deadline passed before the reader took the previous page. */
+async function nextPage(
+  source: EventSource,
+  log: LogId,
+  seq: number,
+  deadline: number,
+): Promise<Page | null> {
+  const leftMs = deadline - source.now();
+  if (leftMs <= 0) return null;
+  const page = await source.follow(seq, Math.min(QUIET_MS, leftMs)).catch(nullIfProblem);
+  return page?.log === log ? page : null;
+}
+
+/** The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a cached answer. */
+const intervalMs = 20_000;
+/** 9 October 2024, where the protocol's count begins. */
+const epochMs = Date.UTC(2024, 9, 9);
+/** A reader's cursor that has reached the current interval jumps ahead by at most this time, s. */
+const jitterSMax = 3_600;
+
+/** A bound above every cursor of this server. */
+export const CURSOR_MAX = 1_000_000_000_000;
+
+/**
+ * The cursor of a live answer (§10.1): the number of the interval, or a higher one for a reader that has this number
+ * already. `now` is in ms since the epoch, `random` uniform in [0, 1).
+ */
+export function nextCursor(given: number | null, now: number, random: number): number {
+  const interval = Math.max(0, Math.floor((now - epochMs) / intervalMs));
+  if (given === null || given < interval) return interval;
+  const jitterS = 1 + random * (jitterSMax - 1);
+  return given + Math.ceil((jitterS * 1_000) / intervalMs);
+}

@@ -1,0 +1,103 @@
+import { JSON_TYPE } from "../../core/log/decide-append.ts";
+import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
+import { encodeRecords, type LogRecord } from "../../core/log/records.ts";
+import type { Batch } from "../../core/log/types.ts";
+import {
+  blanksEnd,
+  closeArray,
+  JSON_DEPTH_MAX,
+  none,
+  openArray,
+  partsEnd,
+  unscannable,
+  valueEnd,
+} from "../../protocol/http/json-scanner.ts";
+import { decodeText, parseJson } from "../../protocol/http/json-text.ts";
+import { isMediaType, parseMediaType } from "../../protocol/http/media-type.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { invalidParameter } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { JSON_BODY_BYTES_MAX } from "../../protocol/records/append-body.ts";
+import { bytesRecord, invalidRecord } from "../../protocol/records/record-input.ts";
+import { binary } from "../http/api-route.ts";
+import { readBody } from "../http/body.ts";
+
+/** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
+export const MESSAGES_MAX = 50_000;
+
+/** Reads the body, within the limit of its type. Throws the problems of `readBody`. */
+export function readMessages(request: Request): Promise<Uint8Array> {
+  const { essence } = parseMediaType(request.headers.get("Content-Type"));
+  return readBody(request, essence === JSON_TYPE ? JSON_BODY_BYTES_MAX : RECORD_BYTES_MAX);
+}
+
+/**
+ * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is a record, and any
+ * other value is one record. Throws the problems `invalid-body` and `too-large`.
+ */
+export function toRecords(body: Uint8Array, contentType: string | null): readonly LogRecord[] {
+  if (body.length === 0) return [];
+  if (contentType !== JSON_TYPE) return [bytesRecord(body)];
+  const text = decodeText(body);
+  const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
+  const records: LogRecord[] = [];
+  const take = (at: number): number => {
+    const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : none;
+    if (end !== none) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
+    return end;
+  };
+  const start = blanksEnd(body, hasByteOrderMark ? 3 : 0);
+  const end = body[start] === openArray ? partsEnd(body, start, closeArray, take) : take(start);
+  if (end !== none && blanksEnd(body, end) === body.length) return records;
+  // `JSON.parse` gives the best message about a syntax error.
+  const value = parseJson(text);
+  if (Array.isArray(value) && value.length > MESSAGES_MAX) {
+    const detail = `A body has at most ${MESSAGES_MAX} messages.`;
+    throw new Problem("too-large", detail, { members: { records_max: MESSAGES_MAX } });
+  }
+  throw invalidRecord(records.length, unscannable);
+}
+
+/** The batch of some records; null for none. Throws the problem `too-large`. */
+export function toBatch(records: readonly LogRecord[]): Batch | null {
+  if (records.length === 0) return null;
+  const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
+  if (bytes <= BATCH_BYTES_MAX) return { count: records.length, records: encodeRecords(records) };
+  const detail = `The messages have ${bytes} bytes; the limit is ${BATCH_BYTES_MAX}.`;
+  throw new Problem("too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
+}
+
+export const DEFAULT_TYPE = "application/octet-stream";
+
+/** How a stream's records are joined and shown (§5.8, §9). */
+export type ContentKind = "json" | "text" | "binary";
+
+/** The kind of a stream of this type; `contentType` is null if its records have no common type. */
+export function kindOf(contentType: string | null): ContentKind {
+  if (contentType === JSON_TYPE) return "json";
+  return contentType?.startsWith("text/") ? "text" : "binary";
+}
+
+/**
+ * The media type in a request, without parameters, in lower case; null if there is none. Throws the problem
+ * `invalid-request`.
+ */
+export function contentTypeOf(headers: Headers): string | null {
+  const header = headers.get("Content-Type");
+  if (header === null) return null;
+  const { essence } = parseMediaType(header);
+  if (isMediaType(essence)) return essence;
+  throw invalidParameter("header", "Content-Type", "must be a media type");
+}
+
+/** The content of a body (§9): JSON of this schema, or bytes. */
+const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
+  "application/json": { schema: schema.openapi({ description: ofJson, example: [{ id: 1 }] }) },
+  "*/*": binary(ofBytes),
+});
+
+/** Messages in the bodies of requests and answers. */
+export const messageDocs = {
+  given: bodyOf(z.unknown(), "One message, or an array of them.", "Any other type: bytes."),
+  taken: bodyOf(z.array(z.unknown()), "The messages.", "The bytes of a stream of any other type."),
+};

@@ -1,0 +1,165 @@
+import type { Context } from "hono";
+import { naturalParameter, parsedText, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
+import { parseOffset } from "../../protocol/http/stream-offset.ts";
+import { invalidParameter } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import type { Page } from "../../protocol/transport/requests.ts";
+import { describeLog, newest } from "../../routing/visit.ts";
+import { credentialOfFollower } from "../auth/credential.ts";
+import { authorizeReader } from "../auth/strangers.ts";
+import { route } from "../http/api-route.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { paidBody } from "../http/payer.ts";
+import { accessTokenQuery } from "../http/request-parts.ts";
+import { CachedReader } from "../reading/cached-reader.ts";
+import { openBell } from "../reading/open-socket.ts";
+import { cacheOf, isFinal } from "../reading/page-cache.ts";
+import { header } from "../reading/page-header-docs.ts";
+import { PageReader } from "../reading/page-reader.ts";
+import { readHeaders } from "../reading/read-parameters.ts";
+import { headersTold } from "./header-docs.ts";
+import { endHeaders } from "./headers.ts";
+import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
+import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
+import { pageBody } from "./page-content.ts";
+import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start } from "./reader.ts";
+import { streamParams } from "./request.ts";
+import { controlOutput } from "./sse-events.ts";
+
+const beginning: Start = { from: { at: "earliest" }, byte: 0 };
+
+function startAt(token: string): Start | null {
+  if (token === "-1") return beginning;
+  if (token === "now") return { from: { at: "tail" }, byte: 0 };
+  const place = parseOffset(token);
+  return place && { from: { at: "seq", seq: place.seq }, byte: place.byte };
+}
+
+const readQuery = z.object({
+  ...accessTokenQuery,
+  offset: parsedText(startAt, "must be -1, now, or an offset of this server")
+    .optional()
+    .describe("Where to begin: `-1` (the first message), `now` (the next one), or a `Stream-Next-Offset`."),
+  live: z
+    .enum(["long-poll", "sse"])
+    .optional()
+    .describe("Follow the stream: wait for new messages, or get them as server-sent events. Needs `offset`."),
+  cursor: naturalParameter(0, CURSOR_MAX)
+    .optional()
+    .describe("The `Stream-Cursor` of the previous answer. With it, the answer may come from the cache."),
+});
+
+const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
+
+/** A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches. */
+const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
+
+/** `GET`: reads current or new messages (§5.6 to §5.8). */
+export const readStream = route({
+  summary: "Read a stream, or follow it",
+  description: "A public log needs no token.",
+  // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of the same URL.
+  allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfFollower(c, true)),
+  security: [{ bearer: ["read"] }],
+  params: streamParams,
+  query: readQuery,
+  headers: readHeaders.pick({ "if-none-match": true }),
+  responses: {
+    200: {
+      description: "The current messages, or the next ones.",
+      headers: {
+        ...headersTold(...place, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
+        "Cache-Control": header("string", "How long it may be cached."),
+      },
+      content: {
+        ...messageDocs.taken,
+        "text/event-stream": {
+          schema: {
+            description:
+              "With `live=sse`: a `control` event follows each `data` event, and sometimes comes alone. Its data is a `#/components/schemas/StreamControl`.",
+          },
+        },
+      },
+    },
+    204: {
+      description: "With `live=long-poll`: the stream is closed, or no message came in time.",
+      headers: headersTold(...place, "Stream-Cursor"),
+    },
+    304: {
+      description: "The cached answer is still valid.",
+      headers: headersTold(...place, "Stream-Cursor", "ETag"),
+    },
+  },
+  schemas: { StreamControl: controlOutput },
+  async handle({ c, api, params, query, grant: { expiresAt }, visit }) {
+    const { offset: given, live, cursor = null } = query;
+    if (live !== undefined && given === undefined)
+      throw invalidParameter("query", "offset", "is needed with live");
+    const start = given ?? beginning;
+    const { world } = api;
+    const request = { start, cursor, world, expiresAt };
+    const direct = async () => new PageReader(c, await visit(), params.path, pages, openBell);
+    const cached = () => new CachedReader(c, api, params.path, pages, openBell);
+    const isStranger = c.get("refusal") !== undefined;
+    // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
+    const isCached = isStranger || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);
+    const reader = isCached ? cached() : await direct();
+    if (live === "long-poll") {
+      // The cache joins whole polls, so the first read does the waiting.
+      const waitMs = isCached ? Math.min(LONG_POLL_MS, (expiresAt ?? Infinity) - world.now()) : 0;
+      const first = await firstPage(reader, start, waitMs);
+      return longPoll(c, { ...request, first, reader }, isCached ? 0 : LONG_POLL_MS);
+    }
+    const first = await firstPage(reader, start);
+    if (live === "sse") {
+      // Events through the cache end after a few pages, so only a crowd gets them.
+      const isCrowd = isStranger || (first.isCrowded === true && cacheOf(c) !== null);
+      return serverSentEvents(c, {
+        ...request,
+        first,
+        reader: isCrowd === isCached ? reader : isCrowd ? cached() : await direct(),
+      });
+    }
+    // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.
+    const isStale = isCached && !isStranger && !isFinal(start.from, first);
+    const page = isStale ? await firstPage(await direct(), start) : first;
+    return catchUp(c, page, start, nextCursor(null, world.now(), 0));
+  },
+});
+
+/** The cursor lets the reader's next request use the cache. */
+function catchUp(c: Context<AppEnv>, page: Page, start: Start, cursor: number): Response {
+  const headers: Record<string, string> = {
+    ...pageHeaders(page),
+    ...cacheHeaders(page, start),
+    "Stream-Cursor": String(cursor),
+  };
+  const { ETag: etag } = headers;
+  if (etag !== undefined && isNamed(etag, c.req.header("If-None-Match"))) return c.body(null, 304, headers);
+  const body = pageBody(page, kindOf(page.state.contentType), start.byte);
+  return c.body(paidBody(c.req.raw, body), 200, headers);
+}
+
+/** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
+export const headStream = route({
+  summary: "A stream's end, type and expiry, in headers",
+  allows: "read",
+  params: streamParams,
+  query: null,
+  responses: {
+    200: {
+      description: "The stream.",
+      headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
+    },
+  },
+  async handle({ c, params, visit }) {
+    const { tail, state } = (await describeLog(await visit(), params.path, newest, false)).log;
+    return c.body(null, 200, {
+      ...endHeaders(tail, state.closed),
+      ...(state.ttlSeconds !== null && { "Stream-TTL": String(state.ttlSeconds) }),
+      ...(state.expiresAt !== null && { "Stream-Expires-At": new Date(state.expiresAt).toISOString() }),
+      "Content-Type": state.contentType ?? DEFAULT_TYPE,
+      "Cache-Control": "no-store",
+    });
+  },
+});

@@ -1,0 +1,91 @@
+import type { Context } from "hono";
+import { tryDecodeURIComponent } from "hono/utils/url";
+import type { Refusal } from "../../core/log/outcome.ts";
+import { logName } from "../../protocol/http/parameters.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { invalidParameter } from "../../protocol/http/validation.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { prefixOf } from "../../protocol/platform/env.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
+import type { Route } from "../http/api-route.ts";
+import type { AppEnv } from "../http/app-env.ts";
+import { describe } from "../http/route.ts";
+import { preflightHeaderDocs } from "./header-docs.ts";
+import { endHeaders } from "./headers.ts";
+
+/** The path parameters of a route for one stream. */
+export const streamParams = z.object({
+  path: logName.openapi({
+    description: "The stream's path: a log's name. A slash in it is written / or %2F.",
+    example: "orders/eu",
+  }),
+});
+
+/** Documents the answer to a preflight, for all paths below a stream root. */
+export const preflightStream: Route = (routes, _api, place) =>
+  describe(routes, {
+    ...place,
+    summary: "What a page of another origin may do",
+    description: "Open to all, unless `CORS_ORIGINS` names origins. Needs no token.",
+    security: [],
+    params: streamParams,
+    responses: { 204: { description: "The answer (Fetch Standard, CORS).", headers: preflightHeaderDocs } },
+  });
+
+const streamPath = /^\/v1\/stream\/(.+)$/;
+
+/** The log in `Stream-Forked-From`, the path of a stream. Throws `invalid-request`. */
+export function sourceName(c: Context<AppEnv>, header: string): string {
+  const prefix = prefixOf(c.env);
+  const below = header.startsWith(prefix) ? header.slice(prefix.length) : "";
+  const [, path = ""] = streamPath.exec(below) ?? [];
+  const name = logName.safeParse(tryDecodeURIComponent(path));
+  if (name.success) return name.data;
+  throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this server");
+}
+
+/** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
+export function creationRefusal(refusal: Refusal, name: string): Problem {
+  switch (refusal.reason) {
+    case "log-gone":
+      return new Problem("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
+    case "log-incomplete":
+      return new Problem(refusal.reason, `The stream ${name}, or its source, is being restored.`);
+    case "beyond-tail":
+      return invalidParameter(
+        "header",
+        "stream-fork-offset",
+        "is beyond the source's end, or its sub-offset is",
+      );
+    default:
+      return refusalProblem(refusal, name);
+  }
+}
+
+/** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
+export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): Problem {
+  switch (refusal.reason) {
+    case "log-closed":
+      return withHeaders(refusalProblem(refusal, name), endHeaders(refusal.tail, true));
+    case "stale-producer-epoch":
+      return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
+    case "producer-sequence-gap":
+      // §5.2.1: a new epoch that does not begin at 0 is an invalid request, not a gap.
+      if (refusal.isNewEpoch) return invalidParameter("header", "producer-seq", "must be 0 in a new epoch");
+      return withHeaders(refusalProblem(refusal, name), {
+        "Producer-Expected-Seq": String(refusal.expectedSeq),
+        "Producer-Received-Seq": String(refusal.receivedSeq),
+      });
+    case "overtaken":
+      // The protocol's client sends a batch again once those from the expected one on are answered. Without the header it waits for
+      // batch 0, and for good if it no longer remembers that answer.
+      if (producerSeq === 0) return refusalProblem(refusal, name);
+      return withHeaders(refusalProblem(refusal, name), { "Producer-Expected-Seq": String(producerSeq - 1) });
+    default:
+      return refusalProblem(refusal, name);
+  }
+}
+
+function withHeaders(problem: Problem, headers: Readonly<Record<string, string>>): Problem {
+  return new Problem(problem.kind, problem.message, { ...problem.options, headers });
+}

@@ -1,0 +1,94 @@
+import { ByteWriter } from "../../core/log/bytes.ts";
+import { formatOffset, type Place } from "../../protocol/http/stream-offset.ts";
+import * as z from "../../protocol/http/zod.ts";
+import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
+import type { Page } from "../../protocol/transport/requests.ts";
+import type { ContentKind } from "./messages.ts";
+import { decoder, pageBody, TextFlow, type Told } from "./page-content.ts";
+
+const encoder = new TextEncoder();
+
+const nextLine = encoder.encode("\ndata:");
+const [lineFeed, carriageReturn, space] = [0x0a, 0x0d, 0x20];
+
+/** The data of an event `control`: where to continue. */
+export const controlOutput = z
+  .object({
+    streamNextOffset: z.string().describe("Where to continue: after all data so far."),
+    streamCursor: z.string().optional().describe("For `cursor`, unless the stream is closed."),
+    streamClosed: z.literal(true).optional(),
+    upToDate: z.literal(true).optional(),
+  })
+  .openapi("StreamControl");
+
+/** The pages of one stream as server-sent events (§5.8). */
+export class PageEvents {
+  readonly #kind: ContentKind;
+  readonly #text: TextFlow;
+
+  /** `skip`: bytes of the first record that the reader has already. */
+  constructor(kind: ContentKind, skip: number) {
+    this.#kind = kind;
+    this.#text = new TextFlow(skip);
+  }
+
+  /**
+   * A page as events: a `data` event if there is any data, and then always a `control` event, which says where to continue. They
+   * are sent together, so that no reader gets half of the pair.
+   */
+  of(page: Page, cursor: number): string {
+    const { text, next } = this.#told(page);
+    return (text === "" ? "" : event("data", text)) + event("control", control(page, next, cursor));
+  }
+
+  #told(page: Page): Told {
+    if (this.#kind === "text") return this.#text.take(page);
+    const next = { seq: page.next, byte: 0 };
+    if (isEmpty(page)) return { text: "", next };
+    const body = pageBody(page, this.#kind);
+    return { text: decoder.decode(this.#kind === "json" ? body : base64(body)), next };
+  }
+}
+
+function base64(bytes: Uint8Array): Uint8Array {
+  const out = new ByteWriter(Math.ceil(bytes.length / 3) * 4);
+  out.base64(bytes);
+  return out.finish();
+}
+
+/** The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not come back. */
+function control(page: Page, next: Place, cursor: number): string {
+  const data: z.infer<typeof controlOutput> = {
+    streamNextOffset: formatOffset(next.seq, next.byte),
+    ...(isEnd(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),
+    ...(page.complete ? { upToDate: true } : {}),
+  };
+  return JSON.stringify(data);
+}
+
+/**
+ * One event (HTML Standard §9.2.5). Every kind of line end in `data` begins a new `data:` line, so that no text can end the
+ * event. A reader drops one space after the colon, so a line that begins with a space gets another one.
+ */
+export function event(name: string, data: string): string {
+  const lines = /[\r\n]/.test(data) ? withFieldNames(data) : data;
+  return `event: ${name}\ndata:${data.startsWith(" ") ? " " : ""}${lines}\n\n`;
+}
+
+/** The text with `data:` before each line but the first. It works on bytes: an array of a million lines would take 60 MB. */
+function withFieldNames(text: string): string {
+  const bytes = encoder.encode(text);
+  const out = new ByteWriter(2 * bytes.length);
+  let start = 0;
+  for (let at = 0; at < bytes.length; at += 1) {
+    const byte = bytes[at];
+    if (byte !== lineFeed && byte !== carriageReturn) continue;
+    out.bytes(bytes, start, at);
+    out.bytes(nextLine);
+    if (byte === carriageReturn && bytes[at + 1] === lineFeed) at += 1;
+    start = at + 1;
+    if (bytes[start] === space) out.number(space, 1);
+  }
+  out.bytes(bytes, start);
+  return decoder.decode(out.finish());
+}

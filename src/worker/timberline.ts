@@ -1,0 +1,92 @@
+import { Context, Hono } from "hono";
+import { routePath } from "hono/route";
+import type { Result } from "hono/router";
+import type { RouterRoute } from "hono/types";
+import type { Permissions } from "../protocol/auth/grant.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import { setOwnRegions } from "../routing/cluster.ts";
+import { isolate } from "../routing/isolate.ts";
+import type { Region } from "../routing/regions.ts";
+import { type Api, createApi } from "../routing/visit.ts";
+import { createApp } from "./api/app.ts";
+import { type AppEnv, executionOf } from "./http/app-env.ts";
+import type { LazyApp } from "./http/lazy-app.ts";
+import { streamRoutes } from "./streams/route-table.ts";
+
+/** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
+export function createWholeApp(api: Api): LazyApp {
+  const app = createApp(api);
+  streamRoutes(app, api);
+  return app;
+}
+
+/** Options in code. Each option overrides its variable. */
+export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
+  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `REGIONS`. */
+  readonly regions?: readonly Region[];
+  /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
+  readonly origins?: readonly string[] | "*";
+  /**
+   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
+   * This function replaces signed tokens. `ADMIN_TOKEN` still works, and its requests do not come here.
+   * It gets the request as it came, but without cookies if a page of another origin sent it.
+   * It must not read the body. If it throws, nothing happens, and the answer is 500.
+   */
+  readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
+}
+
+/** The state of this isolate. It remembers which nodes lead. */
+export const api = createApi(isolate);
+
+export const wholeApp = createWholeApp(api);
+
+/**
+ * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
+ * @param options the settings in code; all other settings are variables
+ */
+export function timberline<Bindings extends object = Cloudflare.Env>({
+  regions,
+  ...options
+}: TimberlineOptions<Bindings> = {}): Hono<{ Bindings: Bindings }> {
+  if (regions !== undefined) setOwnRegions(regions);
+  return mounted(wholeApp, options);
+}
+
+/** The longest path that leads to the API, characters. A node stores it with each socket, where there is little room. */
+const prefixLengthMax = 1_000;
+
+/** Makes an app a part of another app, under any path. */
+export function mounted<Bindings extends object>(
+  inner: Pick<Hono<AppEnv>, "fetch">,
+  { origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
+): Hono<{ Bindings: Bindings }> {
+  const vars = origins && { CORS_ORIGINS: [origins].flat().join(",") };
+  return new Hono<{ Bindings: Bindings }>().all("*", (c) => {
+    const { path, raw } = c.req;
+    const depth = patternOf(c).split("/").filter(Boolean).length - 1;
+    const prefix = path.split("/", depth + 1).join("/");
+    if (prefix.length > prefixLengthMax)
+      return c.text("The path before that of the API is too long.", 414, { "Cache-Control": "no-store" });
+    const mount = {
+      prefix,
+      path: path.slice(prefix.length) || "/",
+      ...(authorize && { authorize: async (request: Request) => authorize(request, c.env) }),
+    };
+    return inner.fetch(raw, { ...(c.env as Env), ...vars, mount }, executionOf(c));
+  });
+}
+
+/** The pattern of the route that a request took, such as `/log/*`. The Worker may have another copy of Hono than this package. */
+function patternOf(c: Context): string {
+  const { req } = c;
+  if (c instanceof Context) return routePath(c);
+  // Hono 4 has the pattern in the request.
+  if (Reflect.has(req, "routePath")) return String(Reflect.get(req, "routePath"));
+  // Each copy of Hono 5 keeps the matches under a symbol of its own, which `routePath` of another copy does not know.
+  const [key = ""] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req));
+  const matches: Result<[unknown, RouterRoute]> | undefined = Reflect.get(req, key);
+  const pattern = matches?.[0][req.routeIndex]?.[0][1].path;
+  if (pattern === undefined)
+    throw new Error("Timberline can't be mounted in this copy of Hono. Run `npm dedupe`.");
+  return pattern;
+}

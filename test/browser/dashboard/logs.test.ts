@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import { Timberline } from "../../../src/client/index.ts";
+import { startTimberline } from "../../../src/tools/testing.ts";
+import { useCluster } from "../../cluster/local-cluster.ts";
+import { Program } from "../../tools/cli/program.ts";
+import { useChromium } from "../chromium.ts";
+import { expectSound, openView } from "./seen-page.ts";
+
+const cluster = useCluster();
+const browser = useChromium();
+
+test("the list has the logs a page at a time, with one request for each, and finds them by name, size and last change", async () => {
+  const client = new Timberline({ url: cluster.url });
+  const names = Array.from({ length: 120 }, (_, i) => `many/${String(i).padStart(3, "0")}`);
+  await Promise.all(["orders", ...names].map((name) => client.log(name).create()));
+  const log = client.log("orders");
+  await log.append([{ data: "a" }, { data: "b" }]);
+  await log.create({ retention: { records: 1_000 }, public: true });
+  await log.close();
+
+  const opened = await openView(browser, cluster.url, "logs");
+  const { page } = opened;
+  const asked: string[] = [];
+  page.on("request", (request) => asked.push(request.url()));
+  const turn = (to: string) => page.getByRole("button", { name: to }).click();
+  const row = (name: string) => page.getByRole("row").filter({ hasText: name });
+  const rows = (count: number) =>
+    page.waitForFunction((wanted) => document.querySelectorAll("tbody tr").length === wanted, count);
+
+  await rows(50);
+  await turn("Next");
+  await row("many/050").waitFor();
+  await turn("Next");
+  await rows(21);
+  expect(await page.getByRole("button", { name: "Next" }).isDisabled()).toBe(true);
+  await turn("Previous");
+  await row("many/050").waitFor();
+  await page.getByRole("link", { name: "many/050" }).click();
+  await page.getByText("The log has no records now.").waitFor();
+  expect(asked.filter((url) => /\/logs\/many/.test(url) && !url.includes("050"))).toEqual([]);
+  await page.goBack();
+  await row("many/050").waitFor();
+
+  await client.log("many/077").append({ data: "x".repeat(1_000) });
+  const first = page.locator("tbody tr").first();
+  await page.getByLabel("Order").selectOption("Largest first");
+  await first.getByText("many/077").waitFor();
+  await turn("Next");
+  await turn("Next");
+  await rows(21);
+  await client.log("many/005").append({ data: "new" });
+  await page.getByLabel("Order").selectOption("Last changed first");
+  await first.getByText("many/005").waitFor();
+  await page.getByLabel("Order").selectOption("By name");
+
+  const search = page.getByLabel("Logs whose names contain");
+  await search.fill("ORD");
+  await rows(1);
+  expect(await row("orders").getByRole("cell").allTextContents()).toMatchObject({
+    ...{ 0: "ordersclosedpublic", 1: "2", 4: "1,000 records" },
+  });
+  await expectSound(opened);
+  await search.fill("11");
+  await page.getByLabel("Logs whose names begin with").fill("many/1");
+  await rows(10);
+  await search.fill("nothing");
+  await page.getByText("No log has such a name.").waitFor();
+  await expectSound(opened);
+  await page.close();
+});
+
+test("an empty list shows a command that makes the first log", async () => {
+  await using empty = await startTimberline({ nodes: 1 });
+  const { page } = await openView(browser, empty.url, "logs");
+  const command = await page.locator(".first pre").innerText();
+  const [, input = "", words = ""] = /^echo '(.+)' \| npx timberline (.+)$/.exec(command) ?? [];
+  expect(await new Program(cluster.directory).pipe(`${input}\n`, ...words.split(" "))).toMatchObject({
+    code: 0,
+  });
+  await page.reload();
+  await page.getByRole("link", { name: "hello" }).click();
+  await page.getByText(input, { exact: true }).waitFor();
+  await page.close();
+});

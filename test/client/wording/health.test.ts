@@ -1,0 +1,218 @@
+import { describe, expect, test } from "vitest";
+import type { ClusterMember, ClusterStatus, GroupSplit } from "../../../src/client/cluster-status.ts";
+import { healthOf, lacksMajority, toleranceText } from "../../../src/client/wording/health.ts";
+
+const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
+  ...{ id, region: `region-${id}`, part: "voter", state: "started" },
+  ...member,
+});
+
+function status(members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus {
+  const voters = members.filter(({ part }) => part === "voter").map(({ id }) => id);
+  return {
+    ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
+    ...{ lastTransfer: null, storageFull: false, unhealthySubscriptions: [], members },
+    configuration: {
+      ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [] },
+      faultTolerance: Math.floor((voters.length - 1) / 2),
+    },
+    ...status,
+  };
+}
+
+const mailer = { id: "mailer", state: "failing", durationMs: 2_100_000 } as const;
+const lost = { state: "unreachable" } as const;
+const empty = { state: "absent" } as const;
+const three = [member(1), member(2), member(3)];
+
+describe("the health of a cluster", () => {
+  test.each([
+    ["well", "node 1 leads, and 1 node may fail", status(three)],
+    [
+      "warning",
+      "(out of memory)",
+      status([member(1), member(2), member(3, { ...lost, error: "out of memory" })]),
+    ],
+    ["well", "It sleeps", status(three, { asleep: true })],
+    ["warning", "node 3 (region-3) can't be reached", status([member(1), member(2), member(3, lost)])],
+    [
+      "warning",
+      "the storage of node 2 (region-2) is lost or damaged. The cluster replaces such a node by itself",
+      status([member(1), member(2, { state: "damaged" }), member(3)]),
+    ],
+    [
+      "warning",
+      "calls to the archive fail",
+      status([member(1), member(2, { archiveFailing: true }), member(3)]),
+    ],
+    [
+      "warning",
+      "node 2 (region-2) received damaged entries",
+      status([member(1), member(2, { corruptEntries: 1 }), member(3)]),
+    ],
+    [
+      "warning",
+      "node 2 (region-2) is far behind",
+      status([member(1), member(2, { lag: 20_000 }), member(3)]),
+    ],
+    [
+      "warning",
+      "nodes 1 (region-1), 2 (region-2), and 3 (region-3) are far behind, and receive what they lack",
+      status([1, 2, 3, 4, 5, 6, 7].map((id) => member(id, { lag: id < 4 ? 20_000 : 0 }))),
+    ],
+    [
+      "warning",
+      "the storage of node 1 (region-1) is nearly full",
+      status([member(1, { storageBytes: 81, storageLimitBytes: 100 }), member(2), member(3)]),
+    ],
+    ["warning", "no node may fail", status([member(1)])],
+    [
+      "warning",
+      "mailer has stopped after failing for 35 min: only new records wake it. Also look at billing.",
+      status(three, {
+        unhealthySubscriptions: [
+          { ...mailer, state: "stopped" },
+          { ...mailer, id: "billing" },
+        ],
+      }),
+    ],
+    [
+      "warning",
+      "mailer has been waiting for a worker for 35 min",
+      status(three, { unhealthySubscriptions: [{ ...mailer, state: "waiting" }] }),
+    ],
+    [
+      "warning",
+      "REGION`. The subscription mailer has been failing for 35 min",
+      status([member(1)], { unhealthySubscriptions: [mailer] }),
+    ],
+    ["well", "The subscriptions could not be checked", status(three, { unhealthySubscriptions: null })],
+    [
+      "down",
+      "Only 1 of 3 nodes answers, and it takes 2",
+      status([member(1), member(2, lost), member(3, lost)]),
+    ],
+    [
+      "down",
+      "Wait for nodes 2 (region-2) and 3 (region-3); only if they are lost for good",
+      status([member(1), member(2, lost), member(3, lost)]),
+    ],
+    [
+      "down",
+      "Wait for node 3 (region-3); only if it is lost for good",
+      status([member(1), member(2, empty), member(3, lost)]),
+    ],
+    [
+      "down",
+      "The storage of nodes 2 (region-2) and 3 (region-3) is lost or damaged, so waiting does not help",
+      status([member(1), member(2, empty), member(3, empty)]),
+    ],
+    [
+      "warning",
+      "the storage of node 3 (region-3) is lost or damaged. The cluster replaces",
+      status([member(1), member(2), member(3, empty)]),
+    ],
+    ["down", "Only 1 of 2 nodes answers, and it takes 2", status([member(1), member(2, lost)])],
+    [
+      "down",
+      "storage of node 2 (region-2)",
+      status([member(1), member(2, { storageBytes: 100, storageLimitBytes: 100 })], { leader: null }),
+    ],
+    [
+      "down",
+      "The storage of node 2 (region-2) is full, so the cluster refuses records and new logs",
+      status([member(1), member(2, { storageBytes: 100, storageLimitBytes: 100 })], { storageFull: true }),
+    ],
+    [
+      "down",
+      "The storage of nodes 1 (region-1) and 2 (region-2) is full",
+      status(
+        [100, 99, 50].map((storageBytes, at) => member(at + 1, { storageBytes, storageLimitBytes: 100 })),
+        { storageFull: true },
+      ),
+    ],
+    ["down", "There is no leader now", status(three, { leader: null })],
+    ["down", "No node answers", status([], { configuration: null })],
+    ["down", "All nodes have lost their storage", status([], { configuration: null, storageLost: true })],
+  ])("%s: %s", (level, text, shown) => {
+    expect(healthOf(shown)).toEqual({ level, text: expect.stringContaining(text) });
+  });
+
+  test.each([1, null])("one leader after the other is no good health, whoever leads now: %s", (leader) => {
+    const shown = status(three, { leader });
+    expect(healthOf(shown, 1)).toEqual(healthOf(shown));
+    expect(healthOf(shown, 9)).toEqual({ level: "warning", text: expect.stringContaining("9 elections") });
+  });
+
+  test("a majority is lacking only if too few voters answer", () => {
+    expect(lacksMajority(status(three, { leader: null }))).toBe(false);
+    expect(lacksMajority(status([member(1), member(2, lost), member(3, lost)]))).toBe(true);
+  });
+});
+
+test("nodes that are down count against those that may fail", () => {
+  expect(toleranceText(three, 1)).toBe("1 may fail");
+  const weak = [member(1, empty), member(2), member(3)];
+  expect(toleranceText(weak)).toBe("node 1 (region-1) is down, so 0 more may fail");
+  expect(toleranceText(weak, 2)).toBe("node 1 (region-1) is down, so 1 more may fail");
+});
+
+test("the advice for an outage names the stored log, because a live one replaces the nodes", () => {
+  for (const { text } of [healthOf(status([], { configuration: null })), healthOf(status(three), 9)]) {
+    expect(text).toContain("dashboard");
+    expect(text).not.toContain("wrangler tail");
+  }
+});
+
+describe("the health of a cluster with several groups", () => {
+  const ofGroups = (...all: readonly ClusterStatus[]): ClusterStatus =>
+    status(three, { group: "0", groups: all.map((one, at) => ({ ...one, id: "048c".charAt(at) })) });
+  const well = status(three);
+  const weak = status([member(1), member(2), member(3, lost)]);
+  const down = status([member(1), member(2, lost), member(3, lost)]);
+
+  test.each([
+    ["well", /^All is well: each group has a leader, and 1 node may fail in each\.$/, ofGroups(well, well)],
+    ["warning", /^Group 4: It serves, .*`timberline members replace 3 --group 4`\.$/, ofGroups(well, weak)],
+    ["warning", /^Groups 0 and 8: It serves, .* --group ID`\.$/, ofGroups(weak, well, weak, well)],
+    ["down", /^Group c: Only 1 of 3 .* other trouble in group 4\.$/, ofGroups(well, weak, well, down)],
+  ])("is %s, and names only the groups with trouble: %s", (level, text, whole) => {
+    expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
+    expect(lacksMajority(whole)).toBe(level === "down");
+  });
+});
+
+describe("the health of a group that splits, or needs to", () => {
+  const splitting = (step: GroupSplit["step"], stepMs: number): ClusterStatus =>
+    status(three, { group: "0", split: { into: "8", step, stepMs, waitsFor: [{ id: 3, region: "oc" }] } });
+  const unborn = { state: "prepared" } as const;
+
+  test.each([
+    ["well", /^All is well/, splitting("copying", 600_000)],
+    ["well", /^All is well/, splitting("founding", 2_000)],
+    [
+      "warning",
+      /copying for 2 h\. It waits for node 3 \(oc\).*groups cancel`/,
+      splitting("copying", 7_200_000),
+    ],
+    [
+      "warning",
+      /founding for 2 min.* `timberline members replace 3 --group 8`\.$/,
+      splitting("founding", 120_000),
+    ],
+    [
+      "warning",
+      /would not help: one busy log/,
+      status(three, { overload: { mark: "load", reason: "uneven" } }),
+    ],
+    [
+      "warning",
+      /storage is used, and it is too small to split/,
+      status(three, { overload: { mark: "storage", reason: "groups-max" } }),
+    ],
+    ["warning", /node 3 \(region-3\) has not started/, status([member(1), member(2), member(3, unborn)])],
+    ["down", /no leader now: node 1 .* has not started yet/, status([member(1, unborn)], { leader: null })],
+  ])("is %s: %s", (level, text, whole) => {
+    expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
+  });
+});

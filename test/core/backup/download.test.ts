@@ -1,0 +1,189 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { Connection } from "../../../src/client/connection.ts";
+import { download } from "../../../src/client/download-backup.ts";
+import { type End, encodePart, type Head, type Part } from "../../../src/core/backup/parts.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "timberline-download-"));
+});
+afterEach(() => {
+  rmSync(directory, { recursive: true });
+  vi.restoreAllMocks();
+});
+
+const head = (since = 1): Head => ({ kind: "head", cluster: "main", since });
+const rows = (after: number, upTo: number): Part => {
+  return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
+};
+const end: End = { kind: "end", index: toIndex(2), at: 5, slots: { from: 0, until: 0x1_0000 } };
+
+/** A cluster that gives these answers, one after the other. `asked` gets where each was to begin. */
+function clusterOf(answers: readonly (readonly Part[] | Response)[], asked: string[]): Connection {
+  const left = answers.values();
+  const fetch = (url: string): Response => {
+    asked.push(new URL(url).searchParams.get("after") ?? "");
+    const { value: answer = [] } = left.next();
+    return answer instanceof Response ? answer : new Response(new Blob(answer.map(encodePart)));
+  };
+  return new Connection({ url: "http://cluster.localhost", fetch });
+}
+
+const forbidden = (): Response =>
+  Response.json({ type: "/problems/forbidden", status: 403, detail: "No." }, { status: 403 });
+
+const unreadable = (): Response => {
+  const problem = { type: "/problems/unreadable", status: 503, detail: "All copies are damaged." };
+  return Response.json(problem, { status: 503, headers: { "Retry-After": "1" } });
+};
+
+/** Opens the backup's file until the end of the test. */
+async function open(): Promise<BackupFile> {
+  const file = await BackupFile.open(join(directory, "file"), []);
+  onTestFinished(() => file.close());
+  return file;
+}
+
+function isOpen(path: string): boolean {
+  const { dev, ino } = statSync(path);
+  const held = readdirSync("/dev/fd").map((fd) => statSync(`/dev/fd/${fd}`, { throwIfNoEntry: false }));
+  return held.some((one) => one?.dev === dev && one.ino === ino);
+}
+
+test("a backup of several answers goes on after the last part, also in another run", async () => {
+  const asked: string[] = [];
+  const lost = clusterOf([[head(), rows(0, 1)], forbidden()], asked);
+  await expect(download(lost, await open())).rejects.toThrow();
+  const cluster = clusterOf(
+    [
+      [head(), rows(1, 2)],
+      [head(), rows(2, 2), end],
+    ],
+    asked,
+  );
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+  expect(asked).toEqual(["0", "1", "1", "2"]);
+});
+
+test("a backup does not go on with another cluster of the same name", async () => {
+  const cluster = clusterOf(
+    [
+      [head(), rows(0, 1)],
+      [head(2), rows(1, 2), end],
+    ],
+    [],
+  );
+  await expect(download(cluster, await open())).rejects.toThrow("another backup");
+});
+
+test("a backup goes on after its group has lost slots", async () => {
+  const upper = [
+    { ...head(), cluster: "main~8" },
+    rows(0, 2),
+    { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
+  ];
+  const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
+  const split = clusterOf([[head(), rows(0, 1)], [head(), rows(1, 2), halfEnd], upper], []);
+  const groups = await download(split, await open());
+  expect(groups).toHaveLength(2);
+});
+
+test("a backup does not go on with a cluster that ends before it", async () => {
+  const problem = { type: "/problems/invalid-request", status: 400, detail: "after is beyond the end" };
+  const cluster = clusterOf([[head(), rows(0, 1)], Response.json(problem, { status: 400 })], []);
+  await expect(download(cluster, await open())).rejects.toThrow("another backup");
+});
+
+test("archived records without the rows after them come again", async () => {
+  const archived: Part = { kind: "archived", entries: [] };
+  const whole = [head(), rows(0, 1)].map(encodePart);
+  writeFileSync(join(directory, "file"), Buffer.concat([...whole, encodePart(archived)]));
+  const file = await open();
+  expect(file.position.after).toBe(1);
+  expect(readFileSync(join(directory, "file"))).toEqual(Buffer.concat(whole));
+});
+
+test("a file that is no backup is left alone", async () => {
+  const path = join(directory, "file");
+  for (const content of ["notes of mine", "\0\0\0\x09short"]) {
+    writeFileSync(path, content);
+    await expect(open()).rejects.toThrow("not the beginning of a backup");
+    expect(readFileSync(path, "utf8")).toBe(content);
+  }
+});
+
+test("a file that can't continue the earlier backup is closed again", async () => {
+  const path = join(directory, "file");
+  writeFileSync(path, encodePart(head(2)));
+  await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
+  await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
+});
+
+test("a disk that fails is no lost connection", async () => {
+  const asked: string[] = [];
+  const cluster = clusterOf([[head(), rows(0, 1)]], asked);
+  const file = await open();
+  file.append = () => Promise.reject(new Error("no space left on device"));
+  await expect(download(cluster, file)).rejects.toThrow("no space left");
+  expect(asked).toEqual(["0"]);
+});
+
+test("a refusal is told at once", async () => {
+  const cluster = clusterOf([forbidden()], []);
+  await expect(download(cluster, await open())).rejects.toThrow("forbidden: No.");
+});
+
+test("a backup does not go on with a group of another cluster", async () => {
+  const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
+  const missing = Response.json(
+    { type: "/problems/group-not-found", status: 404, detail: "" },
+    { status: 404 },
+  );
+  for (const second of [[{ ...head(), cluster: "other~8" }], [head()], missing]) {
+    rmSync(join(directory, "file"), { force: true });
+    await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
+  }
+});
+
+test("a file that ends with a whole group does not go on with another cluster of the same name", async () => {
+  const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
+  writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodePart)));
+  const asked: string[] = [];
+  await expect(download(clusterOf([[head(2)]], asked), await open())).rejects.toThrow("another backup");
+  expect(asked).toEqual(["2"]);
+});
+
+test("a first backup goes on if its connection breaks", async () => {
+  const parts = [head(), rows(0, 1)].values();
+  const cut = new ReadableStream({
+    pull(controller) {
+      const { value: part } = parts.next();
+      if (part === undefined) controller.error(new TypeError("terminated"));
+      else controller.enqueue(encodePart(part));
+    },
+  });
+  const cluster = clusterOf([new Response(cut), [head(), rows(1, 2), end]], []);
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+});
+
+test("a cluster that can't answer now is asked again, also at the beginning", async () => {
+  const cluster = clusterOf([unreadable(), [head(), rows(0, 2), end]], []);
+  expect(await download(cluster, await open())).toMatchObject([{ end }]);
+});
+
+test("a backup that is given up says why it does not go on", async () => {
+  vi.spyOn(Math, "random").mockReturnValue(0);
+  const cluster = clusterOf(Array.from({ length: 10 }, unreadable), []);
+  await expect(download(cluster, await open())).rejects.toThrow("unreadable: All copies are damaged.");
+});
+
+test("a page of another site is not called a damaged backup", async () => {
+  const page = new Response("<h1>Sign in</h1>", { headers: { "Content-Type": "text/html" } });
+  const file = await open();
+  await expect(download(clusterOf([page], []), file)).rejects.toThrow("not of Timberline");
+});

@@ -1,0 +1,74 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { Connection } from "../../../src/client/connection.ts";
+import { download } from "../../../src/client/download-backup.ts";
+import { allLogs, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
+import { theEnd } from "../../../src/core/backup/moment.ts";
+import type { WholeGroup } from "../../../src/core/backup/parts.ts";
+import { stepsOf } from "../../../src/core/backup/replay.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
+import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
+import { partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
+import { Harness } from "../../worker/api/harness.ts";
+
+/** A file that lasts until the end of the test. */
+export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "file");
+  writeFileSync(path, bytes);
+  return path;
+}
+
+export const clusterWith = (groups: number): Harness => new Harness({ LOCAL: "on", GROUPS: `${groups}` });
+
+/** The first name with this beginning that belongs to the k-th of four groups. */
+export function nameIn(k: number, beginning: string): string {
+  for (let at = 0; ; at += 1) if (slotOf(`${beginning}${at}`) >> 14 === k) return `${beginning}${at}`;
+}
+
+/** Each request comes to a new isolate, which knows neither the groups nor an alias. */
+function connectionTo(api: Harness): Connection {
+  const root = "http://timberline.localhost";
+  const fetch = (url: string, { method = "GET", body = null }: RequestInit) =>
+    api.sibling().request(method, url.slice(root.length), { body });
+  return new Connection({ url: root, fetch });
+}
+
+export async function backedUp(
+  api: Harness,
+  earlier: readonly WholeGroup[] = [],
+  path = fileOf(),
+): Promise<string> {
+  const file = await BackupFile.open(path, earlier);
+  await download(connectionTo(api), file).finally(() => file.close());
+  return path;
+}
+
+/** The steps for all logs, or for `log` under the name `copy`. */
+export async function stepsIn(
+  paths: readonly string[],
+  log?: string,
+): Promise<AsyncIterable<RestoreCommand>> {
+  const contents = await contentsOf(partsIn(paths), theEnd);
+  const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
+  if (selection === null) throw new Error(`there is no ${log}`);
+  const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
+  return stepsOf(() => partsIn(paths), selection, options);
+}
+
+export async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {
+  await sendSteps(connectionTo(api), await stepsIn(paths, log), () => undefined, 0);
+  return api;
+}
+
+export async function done(answer: Promise<{ readonly status: number }>): Promise<void> {
+  expect((await answer).status).toBeLessThan(300);
+}
+
+export const dataOf = async (api: Harness, name: string) =>
+  (await api.read(name)).json.records.map(({ data }: { data: string }) => data);

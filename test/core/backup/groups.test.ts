@@ -1,0 +1,324 @@
+import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { describe, expect, test } from "vitest";
+import { contentsOf } from "../../../src/core/backup/contents.ts";
+import { frame, framesOf } from "../../../src/core/backup/frames.ts";
+import { theEnd } from "../../../src/core/backup/moment.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { groupNameAt, SLOTS } from "../../../src/core/log/slot.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { groupsIn, partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+import { Program } from "../../tools/cli/program.ts";
+import { type Harness, problem } from "../../worker/api/harness.ts";
+import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
+import { backUp, compact, inPieces } from "./rounds.ts";
+import { SmallArchive } from "./small-archive.ts";
+
+const [a, b, gone] = [nameIn(0, "a"), nameIn(1, "b"), nameIn(2, "gone")];
+/** The key of the first fork's alias looks like that of a consumer. */
+const [fork, deeper, orphan] = [nameIn(3, "c:"), nameIn(0, "deeper"), nameIn(1, "orphan")];
+/** A plain log under the name of a deleted fork. */
+const reused = nameIn(2, "reused");
+const names = [a, b, gone, fork, deeper, orphan, reused];
+
+async function lived(groups: number): Promise<Harness> {
+  const api = clusterWith(groups);
+  const make = async (name: string, source?: string): Promise<void> => {
+    await done(api.sendJson("PUT", `/v1/logs/${name}`, source === undefined ? {} : { fork: { source } }));
+    for (const at of [1, 2]) await done(api.appendRecords(name, { data: `${name} ${at}` }));
+  };
+  for (const name of [a, b, gone]) await make(name);
+  await make(fork, b);
+  await make(deeper, fork);
+  await make(orphan, gone);
+  await make(reused, a);
+  for (const name of [gone, reused]) await done(api.send("DELETE", `/v1/logs/${name}`));
+  await make(reused);
+  await done(api.appendRecords(b, { data: "after the fork" }));
+  for (const name of [a, fork])
+    await done(api.sendJson("PUT", `/v1/logs/${name}/consumers/reader`, { position: 1 }));
+  await done(api.sendJson("PUT", "/v1/cluster/tenants/c:/limits", { logs: 7 }));
+  return api;
+}
+
+/** What clients see of the logs. */
+async function seen(api: Harness): Promise<unknown> {
+  const all = names.map(async (name) => {
+    const { status, json: log } = await api.sibling().send("GET", `/v1/logs/${name}`);
+    const { json: consumer } = await api.send("GET", `/v1/logs/${name}/consumers/reader`);
+    return [name, status, log.fork, consumer.position, (await api.read(name)).json.records];
+  });
+  return Promise.all(all);
+}
+
+test.each([
+  [4, 1],
+  [1, 4],
+  [4, 2],
+  [2, 16],
+])("a backup of %i groups is restored into %i, and twice as once", async (from, to) => {
+  const original = await lived(from);
+  const file = await backedUp(original);
+  const contents = await contentsOf(partsIn([file]), theEnd);
+  expect(contents.groups).toHaveLength(from);
+  expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
+  expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
+  const copy = clusterWith(to);
+  for (let time = 0; time < 2; time += 1)
+    expect(await seen(await restore(copy, [file]))).toEqual(await seen(original));
+  await done(copy.sibling().appendRecords(deeper, { data: "new" }));
+  expect(await dataOf(copy, deeper)).toHaveLength(7);
+});
+
+test("one log comes from its own group, though logs of other groups have the same ids", async () => {
+  const original = await lived(4);
+  const file = await backedUp(original);
+  for (const name of [a, b, deeper, orphan])
+    expect(await dataOf(await restore(clusterWith(2), [file], name), "copy")).toEqual(
+      await dataOf(original, name),
+    );
+});
+
+/** A file with a group for each of these storages, as they are. */
+async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> {
+  const groups = archives.map((archive, at) =>
+    backUp(archive, undefined, toIndex(0), {
+      cluster: { name: groupNameAt("main", (at * SLOTS) / archives.length), groups: archives.length },
+    }),
+  );
+  return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
+}
+
+const fillsOf = async (api: Harness, name: string) =>
+  (await api.read(name)).json.records.map(({ base64 }: { base64: string }) => atob(base64).charCodeAt(0));
+
+test("archived records come from the archive of their own group", async () => {
+  const archives = [a, gone].map((name, group) => {
+    const archive = new SmallArchive(begun(memoryStorage()));
+    const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * group + at }));
+    run(archive.storage, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
+    for (let volume = 0; volume <= group; volume += 1) archive.take(name, 2_000);
+    compact(archive.storage);
+    return archive;
+  });
+  const file = await fileOfGroups(archives);
+  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
+  const copy = await restore(clusterWith(4), [file]);
+  expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
+  expect(await fillsOf(copy, gone)).toEqual([10, 11, 12, 13, 14, 15]);
+  expect(await fillsOf(copy, `${gone}-fork`)).toEqual([10, 11, 12]);
+  expect(await fillsOf(await restore(copy, [file], `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
+});
+
+test.each([
+  ["newer", [2_000, 1_000]],
+  ["older", [1_000, 2_000]],
+])("of two logs with one name, the one in the name's own group keeps it if it is %s", async (_, times) => {
+  const archives = times.map((now, group) => {
+    const storage = begun(memoryStorage());
+    const made = group === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
+    run(storage, made, { now });
+    return new SmallArchive(storage);
+  });
+  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main" }]);
+});
+
+test("of forks with one name in other groups than the name's, the newest keeps it", async () => {
+  const archives = [0, 1_000, 3_000, 2_000].map((now, group) => {
+    const [storage, source] = [begun(memoryStorage()), nameIn(group, "source")];
+    run(storage, [createCommand(source), ...(group === 0 ? [] : [forkOf(source, a)])], { now });
+    return new SmallArchive(storage);
+  });
+  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main~8" }]);
+});
+
+test("of two logs with one name, one that was deleted later does not keep the other from being restored", async () => {
+  const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+  run(other, [createCommand(gone), forkOf(gone, a)], { now: 1_000 });
+  run(home, [createCommand(a)], { now: 2_000 });
+  run(other, [{ kind: "delete", name: a }], { now: 3_000 });
+  const file = await fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main", deleted: false }]);
+});
+
+describe("a log that another log of its name hides", () => {
+  const deep = `${gone}~deep`;
+
+  /** In the second group, `name` is a fork with a fork of its own. The first group has a newer log of that name. */
+  function fileWith(name: string, last: readonly Command[] = []): Promise<string> {
+    const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+    const forks = [forkOf(gone, name), appendTo(name, { fill: 2 }), forkOf(name, deep)];
+    run(other, [createCommand(gone), appendTo(gone, { fill: 1 }), ...forks, ...last], { now: 1_000 });
+    run(home, [createCommand(name), appendTo(name, { fill: 3 })], { now: 2_000 });
+    return fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+  }
+
+  test("still gives its records to its forks, although it is deleted", async () => {
+    const copy = await restore(clusterWith(4), [await fileWith(a, [{ kind: "delete", name: a }])]);
+    expect([await fillsOf(copy, a), await fillsOf(copy, deep)]).toEqual([[3], [1, 2]]);
+    expect((await copy.send("GET", "/v1/logs")).json.logs).toHaveLength(3);
+  });
+
+  test.each([
+    ["short", a],
+    ["long", `${`${a}~`.padEnd(199, "x")}/${"y".repeat(55)}`],
+  ])("is restored under a second name if its name is %s", async (_, name) => {
+    const copy = await restore(clusterWith(4), [await fileWith(name)]);
+    const { logs } = (await copy.send("GET", "/v1/logs?contains=~hidden-8-")).json;
+    expect(await fillsOf(copy, logs[0].name)).toEqual([1, 2]);
+    expect(await fillsOf(copy, name)).toEqual([3]);
+  });
+
+  test("is named by `restore --verify`, so that an operator can restore it alone", async () => {
+    const file = await fileWith(a);
+    const { stdout } = await new Program(dirname(file)).run("restore", file, "--verify");
+    const [, second = ""] = /second name.*: (.*)\./.exec(stdout) ?? [];
+    expect(await fillsOf(await restore(clusterWith(1), [file], second), "copy")).toEqual([1, 2]);
+  });
+
+  test("keeps its name at a moment before the other log was made", async () => {
+    const { logs } = await contentsOf(partsIn([await fileWith(a)]), { ...theEnd, time: 1_500 });
+    expect(logs.map(({ name }) => name)).toEqual([gone, a, deep]);
+  });
+});
+
+describe("a backup of several groups", () => {
+  test("is not whole after any of its parts but the last, and goes on from each", async () => {
+    const original = await lived(4);
+    const path = await backedUp(original);
+    const { logs } = await contentsOf(partsIn([path]), theEnd);
+    const parts: Uint8Array[] = [];
+    for await (const payload of framesOf(inPieces([readFileSync(path)]))) parts.push(frame(payload));
+    expect(parts).toHaveLength(12);
+    for (let count = 1; count < parts.length; count += 1) {
+      const cut = fileOf(Buffer.concat(parts.slice(0, count)));
+      await expect(groupsIn(cut)).rejects.toThrow("end is missing");
+      original.nodes.asked.length = 0;
+      await backedUp(original, [], cut);
+      expect((await contentsOf(partsIn([cut]), theEnd)).logs).toEqual(logs);
+      const read = original.nodes.asked.filter(
+        ({ request }) => request.kind === "query" && request.query.kind === "rows",
+      );
+      expect(read).toHaveLength(4 - Math.floor((count - 1) / 3));
+    }
+  });
+
+  test("goes on from an earlier one in each group, but not from one of another cluster", async () => {
+    const original = await lived(4);
+    const monday = await backedUp(original);
+    for (const name of [orphan, fork]) await done(original.appendRecords(name, { data: "tuesday" }));
+    const tuesday = await backedUp(original, await groupsIn(monday));
+    await done(original.send("DELETE", `/v1/logs/${b}`));
+    const wednesday = await backedUp(original, await groupsIn(tuesday));
+    expect(await seen(await restore(clusterWith(2), [monday, tuesday, wednesday]))).toEqual(
+      await seen(original),
+    );
+    for (const wrong of [[tuesday], [monday, wednesday]])
+      await expect(stepsIn(wrong)).rejects.toThrow("It continues a backup");
+    original.nodes.clock += 1;
+    const other = clusterWith(4);
+    other.nodes.clock = original.nodes.clock;
+    await expect(backedUp(other, await groupsIn(monday))).rejects.toThrow("another backup");
+  });
+});
+
+describe("a request with steps for several groups", () => {
+  const send = (api: Harness, steps: readonly object[]) =>
+    api.send("POST", "/v1/cluster/restore", { body: new Uint8Array(pack(steps)) });
+  const step = (name: string, one: object) => ({ kind: "restore", name, from: "file", step: one });
+  const begin = (name: string, sourceName?: string) => {
+    const forked = sourceName === undefined ? null : { sourceName, anchor: 0, subOffset: 0 };
+    return step(name, { kind: "begin", start: 0, beyond: 0, createdAt: 1, contentType: null, fork: forked });
+  };
+  const skip = (name: string) => step(name, { kind: "skip", to: 5 });
+  const many = Array.from({ length: 200 }, (_, at) => `log${at}`);
+  const forks = [begin(a), ...many.map((name) => begin(name, a))];
+
+  /** Sends steps as the command line does, each time to a new isolate. Returns the calls to nodes of each request. */
+  async function callsFor(api: Harness, steps: readonly object[]): Promise<readonly number[]> {
+    const calls: number[] = [];
+    for (let left = steps; left.length > 0; ) {
+      api.nodes.asked.length = 0;
+      const { status, json } = await send(api.sibling(), left);
+      expect(status === 204 || json.done > 0).toBe(true);
+      calls.push(api.nodes.asked.length);
+      left = left.slice(json?.done ?? left.length);
+    }
+    return calls;
+  }
+
+  test("makes one call to each group, and one more in a new isolate", async () => {
+    const [four, one] = [clusterWith(4), clusterWith(1)];
+    for (const api of [four, one]) await api.send("GET", "/v1/logs");
+    expect(await callsFor(four, [...many.map((name) => begin(name)), ...many.map(skip)])).toEqual([5]);
+    expect(await callsFor(one, [...forks, ...many.map(skip)])).toEqual([1]);
+  });
+
+  test("makes progress with a bounded number of calls, however many forks and unknown aliases it has", async () => {
+    const api = clusterWith(4);
+    for (const steps of [forks, many.map(skip)]) {
+      const calls = await callsFor(api, steps);
+      expect(calls.length).toBeGreaterThan(1);
+      expect(Math.max(...calls)).toBeLessThan(250);
+    }
+    const { logs } = (await api.send("GET", "/v1/logs?prefix=log&limit=1000")).json;
+    expect(logs.map(({ tail }: { tail: number }) => tail)).toEqual(many.map(() => 5));
+  });
+
+  test("makes at most 16 calls in a turn, however many slots its aliases have", async () => {
+    const api = clusterWith(4);
+    const pairs = many.slice(0, 40).map((name) => [nameIn(0, `${name}-`), nameIn(1, `${name}-`)] as const);
+    for (const [source, name] of pairs) await done(send(api, [begin(source), begin(name, source)]));
+    const ask = api.nodes.ask.bind(api.nodes);
+    let [open, most] = [0, 0];
+    api.nodes.ask = (...args) => {
+      most = Math.max(most, ++open);
+      return ask(...args).finally(() => open--);
+    };
+    const skips = pairs.map(([, name]) => skip(name));
+    expect([(await send(api, skips)).status, most]).toEqual([204, 16]);
+  });
+
+  test("answers in time if the groups are slow", async () => {
+    const api = clusterWith(4);
+    await api.send("GET", "/v1/logs");
+    const ask = api.nodes.ask.bind(api.nodes);
+    api.nodes.ask = (...args) => {
+      api.now += 500;
+      return ask(...args);
+    };
+    const before = api.now;
+    expect(await send(api, forks)).toMatchObject({ status: 200, json: { done: expect.any(Number) } });
+    expect(api.now - before).toBeLessThan(10_000);
+  });
+
+  test("begins a fork after the earlier steps of its source, and before the later ones", async () => {
+    const api = clusterWith(4);
+    await done(send(api, [begin(b), begin(fork, b), skip(b)]));
+    expect((await api.send("GET", `/v1/logs/${fork}`)).json).toMatchObject({ earliest: 0, tail: 0 });
+    const order = api.nodes.asked.flatMap(({ group, request }) => {
+      if (group !== "main~4") return [];
+      if (request.kind === "commands") return request.commands.map(({ name }) => name);
+      return request.kind === "command" ? request.command.name : [];
+    });
+    expect(order).toEqual([b, fork, b]);
+  });
+
+  test("fails while a group has no leader, and can be sent again", async () => {
+    const api = clusterWith(4);
+    await api.send("GET", "/v1/logs");
+    api.nodes.leaders.set("main~4", null);
+    const steps = [begin(a), begin(b), begin(fork, b)];
+    expect(await send(api, steps)).toMatchObject(problem(503, "no-leader"));
+    api.nodes.leaders.set("main~4", 2);
+    expect((await send(api, steps)).status).toBe(204);
+  });
+});

@@ -1,0 +1,111 @@
+import { expect, it } from "vitest";
+import { frame } from "../../../src/core/backup/frames.ts";
+import { encodePart, type Part, Position, partsOf } from "../../../src/core/backup/parts.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { appendTo, begun, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+import { backUp, inPieces } from "./rounds.ts";
+import { SmallArchive } from "./small-archive.ts";
+
+const storage = begun(memoryStorage());
+run(storage, [createCommand("a"), ...Array.from({ length: 5 }, (_, fill) => appendTo("a", { fill }))]);
+const parts = await backUp(new SmallArchive(storage));
+const [head, first, second, end] = parts as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
+const whole = Buffer.concat(parts);
+
+/** How many parts can be read, and why no more. */
+async function read(bytes: Uint8Array, size = bytes.length): Promise<[parts: number, fault: string | null]> {
+  let count = 0;
+  try {
+    for await (const _ of partsOf(inPieces([bytes], size))) count += 1;
+    return [count, null];
+  } catch (error) {
+    return [count, (error as { readonly fault: string }).fault];
+  }
+}
+
+async function all(read: AsyncIterable<Part>): Promise<readonly Part[]> {
+  const found: Part[] = [];
+  for await (const part of read) found.push(part);
+  return found;
+}
+
+it("a backup is read whole, in pieces of any size", async () => {
+  for (const size of [1, 7, 8, 100, whole.length]) expect(await read(whole, size)).toEqual([4, null]);
+});
+
+it("every cut is noticed", async () => {
+  for (let length = 0; length < whole.length; length += 1)
+    expect(await read(whole.subarray(0, length))).toEqual([expect.any(Number), "cut"]);
+});
+
+it("every changed byte is noticed, before the part that has it is read", async () => {
+  const ends = parts.map((_, at) => Buffer.concat(parts.slice(0, at + 1)).length);
+  for (let at = 0; at < whole.length; at += 1) {
+    for (const bits of [0x01, 0x80, 0xff]) {
+      const changed = Buffer.from(whole);
+      changed[at] = (changed[at] ?? 0) ^ bits;
+      const [count, fault] = await read(changed);
+      expect(fault).toMatch(/^(damaged|cut)$/);
+      expect(count).toBe(ends.findIndex((partEnd) => at < partEnd));
+    }
+  }
+});
+
+it.each([
+  ["that misses one", [head, first, end]],
+  ["in another order", [head, first, end, second]],
+  ["with one twice", [head, first, first, second, end]],
+  ["with something after the end", [head, first, second, end, end]],
+  ["with another head", [head, first, head, second, end]],
+])("parts %s are no backup", async (_, others) => {
+  expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
+});
+
+it("one that goes on from another is read after that one alone", async () => {
+  const bytes = Buffer.concat([head, second, end]);
+  expect((await read(bytes))[1]).toBe("other");
+  expect(await all(partsOf(inPieces([bytes]), new Position(null)))).toHaveLength(3);
+  const [, rows] = await all(partsOf(inPieces(parts)));
+  const earlier = new Position();
+  const index = rows?.kind === "rows" ? rows.upTo : 0;
+  await all(partsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
+  expect(await all(partsOf(inPieces([bytes]), new Position(earlier.groups)))).toHaveLength(3);
+});
+
+const headOf = (cluster: string) => frame(pack(["timberline-backup", 1, cluster, 1]));
+const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
+
+it("the end of a group has its moment and its slots", () => {
+  const slots = { from: 0, until: 0x1_0000 };
+  expect(encodePart({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
+});
+
+it("a backup is whole only with all groups of one cluster, in their order", async () => {
+  const low = [headOf("main"), endOf(0, 0x4000)];
+  const middle = [headOf("main~4"), endOf(0x4000, 0x8000)];
+  const high = [headOf("main~8"), endOf(0x8000, 0x1_0000)];
+  const faultOf = async (...groups: Uint8Array[][]) => (await read(Buffer.concat(groups.flat())))[1];
+  expect(await faultOf(low, middle, high)).toBe(null);
+  expect(await faultOf(low, middle)).toBe("cut");
+  for (const groups of [
+    [middle, high],
+    [low, high],
+    [low, high, middle],
+    [low, middle, middle, high],
+    [low, middle, high, low],
+    [low, middle.slice(1), high],
+    [low, middle, [headOf("other~8"), ...high.slice(1)]],
+    [low, [headOf("main~4"), ...high.slice(1)]],
+    [low, [headOf("main~4"), endOf(0x4000, 0x2_0000)]],
+  ])
+    expect(await faultOf(...groups)).toBe("damaged");
+});
+
+it("other files, and backups of a later version, are told apart", async () => {
+  expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
+  expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
+  expect(await read(encodePart({ kind: "head", cluster: "main", since: 1 }))).toEqual([1, "cut"]);
+});

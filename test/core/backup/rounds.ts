@@ -1,0 +1,89 @@
+import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
+import { type Moment, theEnd } from "../../../src/core/backup/moment.ts";
+import { partsOf } from "../../../src/core/backup/parts.ts";
+import { type ReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
+import { decide } from "../../../src/core/log/decide.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { firstSlotsOf } from "../../../src/core/log/slot.ts";
+import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { type Index, toIndex } from "../../../src/core/raft/types.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import type { QueryRequest } from "../../../src/protocol/transport/requests.ts";
+import type { Visit } from "../../../src/routing/visit.ts";
+import { BackupSource } from "../../../src/worker/api/cluster/backup-source.ts";
+import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
+import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
+import type { SmallArchive } from "./small-archive.ts";
+
+/** Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each part. */
+export async function backUp(
+  archive: SmallArchive,
+  between: () => void = () => undefined,
+  after: Index = toIndex(0),
+  { cluster = { name: "main", groups: 1 }, pageRows = 3 } = {},
+): Promise<readonly Uint8Array[]> {
+  const slots = firstSlotsOf({ cluster: cluster.name, groups: cluster.groups });
+  let isFirst = true;
+  const query = async (_call: unknown, _cluster: unknown, request: () => QueryRequest) => {
+    const { query: asked } = request();
+    if (!isFirst) between();
+    isFirst = false;
+    const index = lastIndex(archive.storage);
+    const small = asked.kind === "rows" ? { ...asked, bytesMax: 400 * pageRows, countMax: pageRows } : asked;
+    return { kind: "result", result: archive.ask(small, index, slots), index };
+  };
+  const api = {
+    router: { query },
+    world: { now: () => 5_000 },
+  };
+  const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);
+  const first = await source.firstAfter(after);
+  const parts: Uint8Array[] = [];
+  for await (const part of source.partsAfter(after, first, { since: 1 })) parts.push(part);
+  return parts;
+}
+
+/** Bytes in pieces of this size. */
+export async function* inPieces(parts: readonly Uint8Array[], size = 1_000): AsyncGenerator<Uint8Array> {
+  const whole = Buffer.concat(parts);
+  for (let at = 0; at < whole.length; at += size) yield whole.subarray(at, at + size);
+}
+
+/** The steps that bring back all logs, or those that `select` chooses. */
+export async function stepsFrom(
+  file: readonly Uint8Array[],
+  options: Partial<ReplayOptions> = {},
+  select: (contents: Contents) => Selection = allLogs,
+): Promise<readonly RestoreCommand[]> {
+  const until: Moment = options.until ?? theEnd;
+  const contents = await contentsOf(partsOf(inPieces(file)), until);
+  const all = { from: "file", until, keepsAll: false, tails: new Map<string, number>(), ...options };
+  const steps: RestoreCommand[] = [];
+  for await (const step of stepsOf(() => partsOf(inPieces(file)), select(contents), all)) steps.push(step);
+  return steps;
+}
+
+/** Does each step as the server reads it. None may be refused. */
+export function take(
+  storage: Storage,
+  steps: readonly RestoreCommand[],
+  { now = 9_000, between = (): void => undefined } = {},
+): void {
+  for (const step of restoreCommands(new Uint8Array(pack(steps)))) {
+    between();
+    const last = lastIndex(storage);
+    const decision = decide(step, storage.view(last), now);
+    if (decision.kind === "propose") storage.write(persist({ append: [command(last + 1, decision.entry)] }));
+    else if (decision.outcome.kind !== "restored")
+      throw new Error(`${JSON.stringify(step)} got ${JSON.stringify(decision.outcome)}`);
+  }
+}
+
+/** Removes the rows that are dead now. */
+export function compact(storage: Storage): void {
+  const index = lastIndex(storage);
+  const before = storage.load()?.snapshot.index ?? 0;
+  if (index > before)
+    storage.write(persist({ snapshot: { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] } }));
+  while (!storage.removeDead(100));
+}

@@ -1,0 +1,179 @@
+import { describe, expect, it } from "vitest";
+import { type Contents, oneLog, type Selection } from "../../../src/core/backup/contents.ts";
+import { theEnd } from "../../../src/core/backup/moment.ts";
+import type { ReplayOptions } from "../../../src/core/backup/replay.ts";
+import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/documents.ts";
+import { decodeRecords } from "../../../src/core/log/records.ts";
+import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import { evaluate } from "../../../src/node/reading/queries.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { appendTo, begun, everything, forkOf, run, snapshotOf } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+import { backUp, stepsFrom, take } from "./rounds.ts";
+import { SmallArchive } from "./small-archive.ts";
+
+const consume = (name: string, position: number): Command => {
+  const rest = { expectedVersion: null, holder: "h", leaseMs: 60_000 };
+  return { kind: "consumer", name, consumer: "c", position, ...rest };
+};
+
+/** What happens each second. */
+const history: readonly (readonly Command[])[] = [
+  [createCommand("a"), appendTo("a", { count: 3, fill: 1 }), appendTo("a", { count: 3, fill: 2 })],
+  [forkOf("a", "b", 4), appendTo("b", { count: 2, fill: 3 })],
+  [consume("a", 5), { kind: "trim", name: "b", before: 2 }],
+  [appendTo("a", { fill: 4, writerSeq: "w" }), { kind: "close", name: "a", producer: null }],
+  [createCommand("c", { settings: { ...plainSettings, ttlSeconds: 1 } })],
+];
+
+function lived(): Storage {
+  const storage = begun(memoryStorage());
+  for (const [second, commands] of history.entries()) run(storage, commands, { now: 1_000 * (second + 1) });
+  return storage;
+}
+
+async function restored(
+  options: Partial<ReplayOptions> = {},
+  select?: (contents: Contents) => Selection,
+): Promise<Storage> {
+  const copy = begun(memoryStorage());
+  take(copy, await stepsFrom(await backUp(new SmallArchive(lived())), options, select));
+  return copy;
+}
+
+const range = { kind: "page", until: null, recordsMax: 99, bytesMax: 9_999, waitMs: 0 } as const;
+const fromSnapshot = (name: string) => ({ ...range, name, from: { at: "snapshot" } }) as const;
+
+/** The first byte of each record, by place. */
+function recordsOf(storage: Storage, name: string): unknown {
+  const page = evaluate({ ...range, name, from: { at: "earliest" } }, storage, everything);
+  if (page.kind !== "page") return page.kind;
+  const records = page.batches.flatMap(({ start, count, records: bytes }) =>
+    decodeRecords(bytes)
+      .slice(0, count)
+      .map(({ value }, at) => [start + at, value[0]]),
+  );
+  return Object.fromEntries(records.filter(([seq = 0]) => seq >= page.earliest));
+}
+
+function consumerOf(storage: Storage, name: string): unknown {
+  const view = storage.view(everything);
+  const document = view.document(view.life(name)?.id ?? everything, consumerKey("c"));
+  return document && decodeConsumer(document.value);
+}
+
+it("a restored log knows the producer whose batch created it", async () => {
+  const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+  const first = appendTo("a", { creates: "typed", fill: 7, producer: { id: "p", epoch: 0, seq: 0 } });
+  run(storage, [first]);
+  take(copy, await stepsFrom(await backUp(new SmallArchive(storage))));
+  run(copy, [{ ...first, records: appendTo("a", { fill: 8 }).records }]);
+  expect(recordsOf(copy, "a")).toEqual({ 0: 7 });
+});
+
+describe("one log of a backup", () => {
+  const one = (from: string, name: string) => (contents: Contents) => {
+    const selection = oneLog(contents, from, name);
+    if (selection === null) throw new Error(`no ${from}`);
+    return selection;
+  };
+
+  it("comes back under another name, without the others", async () => {
+    const copy = await restored({}, one("a", "x"));
+    expect(recordsOf(copy, "x")).toEqual(recordsOf(lived(), "a"));
+    expect(consumerOf(copy, "x")).toEqual({ position: 5, lease: null });
+    expect(recordsOf(copy, "a")).toBe("log-not-found");
+  });
+
+  it("has its source's records if it is a fork, and needs it no more", async () => {
+    const copy = await restored({}, one("b", "x"));
+    expect(recordsOf(copy, "x")).toEqual({ 2: 1, 3: 2, 4: 3, 5: 3 });
+    expect(copy.view(everything).life("x")?.state).toMatchObject({ fork: null, start: 2, earliest: 2 });
+  });
+
+  it("does not pass for a whole log if it is the copy of a trimmed fork", async () => {
+    const copy = await restored({}, one("b", "x"));
+    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({
+      from: 0,
+      earliest: 2,
+      batches: [],
+    });
+  });
+
+  it("is whole from its own start if its name had an earlier life", async () => {
+    const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+    const life = [createCommand("a"), appendTo("a", { count: 3 })];
+    run(storage, [...life, { kind: "delete", name: "a" }, ...life]);
+    take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), {}, one("a", "x")));
+    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({ from: 3, earliest: 3, next: 6 });
+  });
+});
+
+describe("a backup that is restored up to a moment", () => {
+  const index = (storage: Storage) => storage.view(everything).life("b")?.id ?? 0;
+
+  it.each([
+    ["a time", { ...theEnd, time: 1_999 }],
+    ["an index", { ...theEnd, index: index(lived()) - 1 }],
+  ])("by %s has no later log, and no later record", async (_, until) => {
+    const copy = await restored({ until });
+    expect(recordsOf(copy, "a")).toEqual({ 0: 1, 1: 1, 2: 1, 3: 2, 4: 2, 5: 2 });
+    expect(recordsOf(copy, "b")).toBe("log-not-found");
+  });
+
+  it("goes on from there: logs are open, and consumers are not ahead", async () => {
+    const copy = await restored({ until: { ...theEnd, time: 1_000 } });
+    expect(copy.view(everything).life("a")?.state).toMatchObject({ closed: false, writerSeq: null });
+    const early = await restored({ until: { ...theEnd, index: 2 } });
+    expect(recordsOf(early, "a")).toEqual({ 0: 1, 1: 1, 2: 1 });
+    expect(consumerOf(early, "a")).toEqual({ position: 3, lease: null });
+  });
+});
+
+it("a log that was itself being restored does not pass for a whole one", async () => {
+  const storage = begun(memoryStorage());
+  const steps = await stepsFrom(await backUp(new SmallArchive(lived())));
+  take(
+    storage,
+    steps.filter(({ step }) => step.kind !== "finish"),
+  );
+  const copy = begun(memoryStorage());
+  take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), { from: "another" }));
+  expect(recordsOf(copy, "a")).toEqual(recordsOf(lived(), "a"));
+  expect(copy.view(everything).life("a")?.state.restored).toMatchObject({ denseFrom: 0 });
+});
+
+it("a log that was deleted before it was whole stays deleted", async () => {
+  const storage = begun(memoryStorage());
+  const [first, second] = await stepsFrom(await backUp(new SmallArchive(lived())));
+  if (first === undefined || second === undefined) throw new Error("no steps");
+  take(storage, [first, second]);
+  run(storage, [{ kind: "delete", name: "a" }]);
+  const copy = begun(memoryStorage());
+  take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), { from: "another" }));
+  expect(recordsOf(copy, "a")).toBe("log-not-found");
+});
+
+it("logs can lose what would delete them", async () => {
+  const ttl = async (keepsAll: boolean) =>
+    (await restored({ keepsAll })).view(everything).life("c")?.state.ttlSeconds;
+  expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
+});
+
+it("a restore up to a moment has the snapshot of that moment, and a copy of a fork has only its own", async () => {
+  const storage = begun(memoryStorage());
+  run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
+  run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
+  const file = await backUp(new SmallArchive(storage));
+  const placeIn = async (...how: [Partial<ReplayOptions>, ((contents: Contents) => Selection)?]) => {
+    const copy = begun(memoryStorage());
+    take(copy, await stepsFrom(file, ...how));
+    const view = copy.view(everything);
+    const life = view.life("a");
+    return life && (appSnapshotOf(life.id, view)?.before ?? "none");
+  };
+  expect(await placeIn({})).toBe(4);
+  expect(await placeIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);
+  expect(await placeIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
+});

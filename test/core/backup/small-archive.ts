@@ -1,0 +1,76 @@
+import { archival, nameOf, nextVolume } from "../../../src/core/log/archive.ts";
+import { concat } from "../../../src/core/log/bytes.ts";
+import { encodePart } from "../../../src/core/log/entry-codec.ts";
+import { allSlots, slotOfLife } from "../../../src/core/log/slot.ts";
+import { toSeq, type Volume } from "../../../src/core/log/types.ts";
+import { crc32c } from "../../../src/core/raft/crc32c.ts";
+import type { Index } from "../../../src/core/raft/types.ts";
+import { PartCache } from "../../../src/node/archive/part-cache.ts";
+import { PartsMissing } from "../../../src/node/archive/reading.ts";
+import { resultOf } from "../../../src/node/reading/queries.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { toStoredBatch } from "../../../src/node/storage/row.ts";
+import type { ResultOf } from "../../../src/protocol/transport/answers.ts";
+import type { Query } from "../../../src/protocol/transport/requests.ts";
+import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
+
+/** Volumes in memory, and the storage whose old records they have. */
+export class SmallArchive {
+  readonly storage: Storage;
+  readonly #objects = new Map<string, Uint8Array>();
+  readonly #shelf = new PartCache({
+    get: (name, offset, length, done) =>
+      done(this.#objects.get(name)?.slice(offset, offset + length) ?? null),
+  });
+
+  constructor(storage: Storage) {
+    this.storage = storage;
+  }
+
+  /** Makes one volume of the oldest records of a log, if it has enough. By default that is one or two batches. */
+  take(name: string, now: number, volumeBytes = 10): void {
+    const last = lastIndex(this.storage);
+    const view = this.storage.view(last);
+    const life = view.life(name);
+    if (life === null || life.deleted) return;
+    const subject = { life, tail: view.tail(life.id), view, now };
+    const span = nextVolume(subject, { afterBytes: 1, afterAgeMs: null }, volumeBytes);
+    if (span === null) return;
+    const [from, until] = [toSeq(span.from), toSeq(span.until)];
+    const limits = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY };
+    const entries = this.storage.batchEntries({ log: life.id, from, until, ...limits, upTo: last });
+    const pieces = entries.map((entry) => encodePart([entry]));
+    const parts = entries.map((entry, at) => {
+      const { start, count, timestamp } = toStoredBatch(entry);
+      const piece = pieces[at] as Uint8Array;
+      return {
+        until: toSeq(start + count),
+        timestamp,
+        length: piece.length,
+        checksum: crc32c(piece),
+      };
+    });
+    const bytes = view.batchAt(life.id, until - 1)?.bytes ?? 0;
+    const timestamp = parts.at(-1)?.timestamp ?? 0;
+    const volume: Volume = { slot: slotOfLife(life), term: 1, from, until, bytes, timestamp, parts };
+    const entry = archival(life.id, volume, view, now);
+    if (entry === null) throw new Error("the volume does not fit");
+    this.#objects.set(nameOf(life.id, volume), concat(pieces));
+    this.storage.write(persist({ append: [command(last + 1, entry)] }));
+  }
+
+  ask<Q extends Query>(query: Q, upTo: Index, slots = allSlots): ResultOf<Q> {
+    if (query.kind === "pull") throw new Error("nothing splits here");
+    for (;;) {
+      const result = resultOf(query, this.storage, upTo, this.#shelf, slots);
+      if (!(result instanceof PartsMissing)) return result as ResultOf<Q>;
+      this.#shelf.fetch(result.places, {
+        tenant: "",
+        isWaiting: () => true,
+        done: (isThere) => {
+          if (!isThere) throw new Error("a volume is missing");
+        },
+      });
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { answerTo } from "../../../src/protocol/transport/answers.ts";
+import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { answersOf } from "../../node/fake-host.ts";
+import { Fleet } from "../../node/fleet.ts";
+import { options as plain } from "../../node/leader.ts";
+import { MemoryBucket } from "../../node/memory-bucket.ts";
+import { Harness } from "../../worker/api/harness.ts";
+
+const options: NodeOptions = { ...plain, sleepAfterMs: 200, requestsMax: 1_000, tailEntries: 2 };
+
+/** The API over whole nodes that can split, with one archive. A page of a backup has three rows. */
+export class Splitting {
+  readonly api = new Harness();
+  readonly fleet = new Fleet(options);
+  readonly bucket = new MemoryBucket();
+  /** Runs before a request of the API gets to its node. */
+  before: (request: Request) => void = () => {};
+  /** The requests of the API. */
+  readonly asked: Request[] = [];
+
+  constructor() {
+    this.#giveArchive("main");
+    this.api.nodes.ask = async ({ cluster, id }, request, { knownIndex }) => {
+      this.asked.push(request);
+      this.before(request);
+      const answer = this.ask(`${cluster}/${id}`, shortened(request));
+      const members = this.fleet.node(`${cluster}/${id}`).membersAfter(knownIndex);
+      return { answer: answerTo(request, answer), members };
+    };
+    this.until(() => this.fleet.node("main/1").status()?.role === "leader");
+  }
+
+  ask(node: string, request: Request): Answer {
+    const answers = answersOf(this.fleet.node(node), request);
+    this.until(() => answers.length > 0);
+    return answers[0] as Answer;
+  }
+
+  /** As `Fleet.until`, with an archive that answers at once. */
+  until(isReached: () => boolean): void {
+    this.fleet.until(() => {
+      this.bucket.settle();
+      return isReached();
+    });
+  }
+
+  /** Splits a group, until both halves have deleted the logs of the other. No isolate hears of it. */
+  split(group = "main"): void {
+    const answer = this.ask(`${group}/1`, { kind: "split" });
+    if (answer.kind !== "split") throw new Error(`${group} did not split: ${JSON.stringify(answer)}`);
+    const born = groupNameAt("main", answer.at);
+    this.#giveArchive(born);
+    this.until(() => this.fleet.node(`${group}/1`).status()?.split === undefined);
+    // The new group is born asleep.
+    this.ask(`${born}/1`, { kind: "read-index" });
+    this.until(() => this.fleet.node(`${born}/1`).status()?.split === undefined);
+  }
+
+  #giveArchive(group: string): void {
+    for (const id of [1, 2, 3]) {
+      this.fleet.host(`${group}/${id}`).archive = this.bucket;
+      if (firstSlotOf(group) === 0) this.fleet.restart(`${group}/${id}`);
+    }
+  }
+}
+
+/** The request with small pages, and without the time of the API, whose clock stands still. */
+function shortened(request: Request): Request {
+  if (request.kind === "query" && request.query.kind === "rows")
+    return { ...request, query: { ...request.query, countMax: 3 } };
+  if (request.kind !== "command" && request.kind !== "commands") return request;
+  const { beganAt: _, ...undated } = request;
+  return undated;
+}

@@ -1,0 +1,142 @@
+import { describe, expect, it } from "vitest";
+import { isObsolete, nameOf, nextVolume, parseName } from "../../../src/core/log/archive.ts";
+import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
+import type { ArchiveRule, Command, Volume } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { archive, batchBytes, fill, volumeOf } from "../../node/storage/archived.ts";
+import { everything, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+
+const none: ArchiveRule = { afterBytes: null, afterAgeMs: null };
+const log = toIndex(1);
+
+/** As `fill` says. */
+const filled = (create?: Command): Storage => fill(memoryStorage(), create);
+
+describe("the next volume", () => {
+  const next = (storage: Storage, rule: ArchiveRule, volumeBytes = 3 * batchBytes, now = 200) => {
+    const view = storage.view(everything);
+    const life = view.life("a");
+    const span = life && nextVolume({ life, tail: view.tail(log), view, now }, rule, volumeBytes);
+    return span && [span.from, span.until];
+  };
+
+  it.each<[string, ArchiveRule, number, readonly number[] | null]>([
+    ["nothing without a rule", none, 3, null],
+    ["the oldest batches, as many as fill it", { ...none, afterBytes: 1 }, 3, [0, 6]],
+    ["nothing if too few are old by bytes", { ...none, afterBytes: 8 * batchBytes }, 3, null],
+    ["just enough that are old by bytes", { ...none, afterBytes: 7 * batchBytes }, 3, [0, 6]],
+    ["nothing if too few are old by age", { ...none, afterAgeMs: 175 }, 3, null],
+    ["just enough that are old by age", { ...none, afterAgeMs: 165 }, 3, [0, 6]],
+    ["not the newest batch", { ...none, afterAgeMs: 1 }, 9, [0, 18]],
+    ["nothing if only with the newest batch there are enough", { ...none, afterAgeMs: 1 }, 10, null],
+  ])("has %s", (_, rule, batches, expected) => {
+    expect(next(filled(), rule, batches * batchBytes)).toEqual(expected);
+  });
+
+  it("follows the log's own rule, if it has one", () => {
+    const settings = { ...plainSettings, archive: { ...none, afterBytes: 8 * batchBytes } };
+    expect(next(filled(createCommand("a", { settings })), { ...none, afterBytes: 1 })).toBeNull();
+  });
+
+  it("begins after the last one, or after what is trimmed, but for what a fork needs", () => {
+    const rule = { ...none, afterBytes: 1 };
+    const storage = filled();
+    archive(storage, volumeOf(0, 4));
+    expect(next(storage, rule)).toEqual([4, 10]);
+    run(storage, [forkOf("a", "f", 8), { kind: "trim", name: "a", before: 9 }]);
+    expect(next(storage, rule)).toEqual([4, 10]);
+    run(storage, [{ kind: "delete", name: "f" }]);
+    expect(next(storage, rule)).toEqual([8, 14]);
+  });
+});
+
+describe("a volume becomes a part of its log", () => {
+  it("once, and stands for its batches", () => {
+    const storage = filled();
+    expect(archive(storage, volumeOf(0, 6))).toBe(true);
+    const view = storage.view(everything);
+    expect(view.life("a")).toMatchObject({ id: 1, state: { archived: 6 } });
+    expect(view.tail(log)).toMatchObject({ seq: 20, timestamp: 100 });
+    expect(view.volumes(log, 0, 9)).toEqual([volumeOf(0, 6)]);
+    expect(archive(storage, volumeOf(0, 6, 2))).toBe(false);
+    expect(archive(storage, volumeOf(0, 8, 2))).toBe(false);
+    expect(archive(storage, volumeOf(6, 8))).toBe(true);
+    expect([5, 6, 8].map((seq) => storage.view(everything).volumes(log, seq, 9).length)).toEqual([2, 1, 0]);
+  });
+
+  it.each<[string, readonly Command[], number?]>([
+    ["its first records were trimmed meanwhile", [{ kind: "trim", name: "a", before: 3 }]],
+    ["the log was deleted meanwhile", [{ kind: "delete", name: "a" }]],
+    ["its name belongs to a new log", [{ kind: "delete", name: "a" }, createCommand("a")]],
+  ])("but not if %s", (_, commands) => {
+    const storage = filled();
+    run(storage, commands);
+    expect(archive(storage, volumeOf(0, 6))).toBe(false);
+  });
+
+  it("but not if the log's time is over", () => {
+    const timed = createCommand("a", { settings: { ...plainSettings, ttlSeconds: 1 } });
+    expect(archive(filled(timed), volumeOf(0, 6), 1_190)).toBe(true);
+    expect(archive(filled(timed), volumeOf(0, 6), 1_300)).toBe(false);
+  });
+});
+
+describe("the object of a volume", () => {
+  it("has a name that tells what it holds, and is another one for other contents", () => {
+    const volume = volumeOf(4, 8, 3);
+    expect(parseName(nameOf(log, volume))).toEqual({ slot: volume.slot, log, from: 4, until: 8, term: 3 });
+    const other = { ...volume, parts: volume.parts.map((part) => ({ ...part, checksum: 8 })) };
+    expect(nameOf(log, other)).not.toBe(nameOf(log, volume));
+    expect(parseName("notes.txt")).toBeNull();
+  });
+
+  it("has a name that begins with its slot, and then its log", () => {
+    const name = nameOf(log, { ...volumeOf(4, 8, 3), slot: 0xab });
+    expect(name).toMatch(/^00ab\/0000000000000001\/0000000000000004-0000000000000008-3-[0-9a-f]+$/);
+    expect(parseName(name.slice("00ab/".length))).toBeNull();
+  });
+
+  /** As the committed entries say, the last of them of `term`. */
+  const judged = (storage: Storage, volume: Volume, term: number, of = log) =>
+    isObsolete(nameOf(of, volume), storage.view(everything), {
+      index: lastIndex(storage),
+      term,
+    });
+
+  it("is needed as long as readers of its log or of a fork can ask for a record", () => {
+    const storage = filled();
+    const volume = volumeOf(0, 6);
+    archive(storage, volume);
+    const isObsoleteAfter = (...commands: readonly Command[]): boolean => {
+      run(storage, commands);
+      return judged(storage, volume, 9);
+    };
+    expect(isObsoleteAfter()).toBe(false);
+    expect(isObsoleteAfter({ kind: "trim", name: "a", before: 5 })).toBe(false);
+    expect(isObsoleteAfter(forkOf("a", "f", 7), { kind: "trim", name: "a", before: 9 })).toBe(false);
+    expect(isObsoleteAfter({ kind: "delete", name: "a" })).toBe(false);
+    expect(isObsoleteAfter({ kind: "delete", name: "f" })).toBe(true);
+  });
+
+  it("may get its entry until one of a later term, or another volume in its place, is committed", () => {
+    const storage = filled();
+    expect(judged(storage, volumeOf(0, 6), 1)).toBe(false);
+    expect(judged(storage, volumeOf(0, 6), 2)).toBe(true);
+    archive(storage, volumeOf(0, 4));
+    expect(judged(storage, volumeOf(0, 6), 1)).toBe(true);
+    expect(judged(storage, volumeOf(4, 6), 1)).toBe(false);
+  });
+
+  it("is left alone if its term is newer, whatever was trimmed: a group that has split off may have it", () => {
+    const storage = filled();
+    run(storage, [{ kind: "trim", name: "a", before: 9 }]);
+    expect(judged(storage, volumeOf(0, 6, 5), 4)).toBe(false);
+    expect(judged(storage, volumeOf(0, 6, 5), 5)).toBe(true);
+  });
+
+  it("is left alone if its log is not known yet", () => {
+    expect(judged(filled(), volumeOf(0, 6, 1), 9, toIndex(50))).toBe(false);
+  });
+});

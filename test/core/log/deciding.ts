@@ -1,0 +1,29 @@
+import { decide } from "../../../src/core/log/decide.ts";
+import type { Decision } from "../../../src/core/log/decision.ts";
+import type { Outcome, Refusal } from "../../../src/core/log/outcome.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { begun, everything, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+
+/** The decision at `now` after `earlier`, which was done at 1,000 in term 1, about a command that began at `beganAt`. */
+export function decideAfter(
+  earlier: readonly Command[],
+  command: Command,
+  now = 2_000,
+  beganAt = now,
+): Decision {
+  const storage = begun(memoryStorage());
+  run(storage, earlier);
+  return decide(command, storage.view(everything), now, beganAt);
+}
+
+/** The outcome for the caller, once it is committed as entry 90. */
+export function outcomeAfter(earlier: readonly Command[], command: Command, now = 2_000): Outcome {
+  const decision = decideAfter(earlier, command, now);
+  return decision.kind === "propose" ? decision.outcome(toIndex(90), 7) : decision.outcome;
+}
+
+export function refused(refusal: Refusal): Decision {
+  return { kind: "answer", outcome: { kind: "refused", refusal } };
+}

@@ -1,0 +1,132 @@
+import { describe, expect, it } from "vitest";
+import { TENANTS_LOG } from "../../../src/core/log/limits.ts";
+import {
+  allSlots,
+  firstSlotOf,
+  firstSlotsOf,
+  groupCounts,
+  groupNameAt,
+  holds,
+  maySplit,
+  middleOf,
+  movedTo,
+  SLOTS,
+  type Slots,
+  slotOf,
+  slotOfLife,
+  slotToStore,
+} from "../../../src/core/log/slot.ts";
+import { plainState } from "../../../src/core/log/state.ts";
+import { type LogState, toSeq } from "../../../src/core/log/types.ts";
+import type { Life } from "../../../src/core/log/view.ts";
+import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+
+/** How many of these names fall into each of so many equal ranges of slots. */
+function spread(names: readonly string[], ranges: number): readonly number[] {
+  const found = names.map((name) => Math.floor((slotOf(name) * ranges) / SLOTS));
+  return Array.from({ length: ranges }, (_, range) => found.filter((one) => one === range).length);
+}
+
+describe("the slot of a name", () => {
+  // Stored data has these numbers: a change that fails here is wrong.
+  it.each([
+    ["a", 0xead7],
+    ["orders", 0x2d5f],
+    ["Orders", 0x9159],
+    ["123456789", 0xac70],
+    ["acme/orders/2027", 0xf9a8],
+    ["_clusters", 0x3b91],
+    ["größe🌲", 0x3cba],
+  ])("%s is %i for ever", (name, slot) => {
+    expect(slotOf(name)).toBe(slot);
+  });
+
+  it("depends only on the part before the first ~", () => {
+    for (const name of ["orders~", "orders~eu", "orders~eu/2027~1"])
+      expect(slotOf(name)).toBe(slotOf("orders"));
+  });
+
+  it.each(["#", "orders-#", "tenant-#/events", "chat/#/messages"])("is spread evenly for %s", (pattern) => {
+    const names = Array.from({ length: 16_000 }, (_, at) => pattern.replace("#", String(at)));
+    // Four standard deviations.
+    for (const count of spread(names, 16)) expect(Math.abs(count - 1_000)).toBeLessThan(125);
+  });
+
+  it("is not in the same half for names that differ in one digit, but by chance", () => {
+    const tens = Array.from({ length: 200 }, (_, length) =>
+      Array.from({ length: 10 }, (_, digit) => `log-${digit}${"x".repeat(length)}`),
+    );
+    // By chance one in 512. With a CRC alone, one in 16.
+    expect(tens.filter((names) => spread(names, 2).includes(0)).length).toBeLessThan(4);
+  });
+});
+
+describe("the slots of groups", () => {
+  /** How many groups come of these slots, if each splits as long as it may. `late`: so many attempts were cancelled each time. */
+  function groupsIn(slots: Slots, max: number, late: number): number {
+    if (!maySplit(slots, max)) return 1;
+    const at = middleOf(slots) + late;
+    return groupsIn({ ...slots, until: at }, max, late) + groupsIn({ ...slots, from: at }, max, late);
+  }
+
+  it.each(groupCounts)("can be halved until there are %i groups, also after cancelled splits", (max) => {
+    expect([0, 1, 100].map((late) => groupsIn(allSlots, max, late))).toEqual([max, max, max]);
+  });
+
+  it.each([
+    [0, "main"],
+    [0x8000, "main~8"],
+    [0x0800, "main~08"],
+    [0x8001, "main~8001"],
+    [0xc010, "main~c01"],
+  ])("begin at %i in %s", (slot, name) => {
+    expect([groupNameAt("main", slot), firstSlotOf(name)]).toEqual([name, slot]);
+  });
+
+  it("end at first where the share of the bootstrap ends", () => {
+    expect(firstSlotsOf({ cluster: "main" })).toEqual(allSlots);
+    expect(firstSlotsOf({ cluster: "main~4" })).toEqual({ from: 0x4000, until: SLOTS });
+    expect(firstSlotsOf({ cluster: "main~4", groups: 4 })).toEqual({ from: 0x4000, until: 0x8000 });
+    expect(firstSlotsOf({ cluster: "main~6001", groups: 4 })).toEqual({ from: 0x6001, until: 0x8000 });
+  });
+});
+
+describe("the group of a log", () => {
+  const lower = { from: 0, until: 0x8000 };
+  const upper = { from: 0x8000, until: SLOTS };
+  const [id, start] = [toIndex(1), toSeq(0)];
+  const fork = { source: id, sourceName: "a", anchor: start, subOffset: 0, lineage: [], slot: 0x9000 };
+  const lifeOf = (name: string, state: Partial<LogState> = {}): Life => ({
+    ...{ id, index: id, name, deleted: false },
+    state: { ...plainState(start, 0), ...state },
+  });
+
+  it("has the slot of its name, or the slot that it stores", () => {
+    const lives = [lifeOf("orders"), lifeOf("orders", { slot: 0x8000 }), lifeOf("orders", { fork })];
+    expect(lives.map(slotOfLife)).toEqual([slotOf("orders"), 0x8000, 0x9000]);
+    expect(lives.map((life) => holds(lower, life))).toEqual([true, false, false]);
+    expect(lives.map((life) => holds(upper, life))).toEqual([false, true, true]);
+  });
+
+  it("is any group for a system log", () => {
+    expect([lower, upper].map((slots) => holds(slots, lifeOf(TENANTS_LOG)))).toEqual([true, true]);
+    expect(slotToStore(TENANTS_LOG, { slots: upper, slot: 0x9000 })).toEqual({});
+  });
+
+  it("is stored only if the name belongs to another group", () => {
+    expect(slotToStore("orders", { slots: upper, slot: 0x9000 })).toEqual({ slot: 0x9000 });
+    expect(slotToStore("orders", { slots: lower, slot: 0x10 })).toEqual({});
+    expect(slotToStore("orders", { slots: lower })).toEqual({});
+  });
+
+  it("is named by the other group, also once the log is deleted there", () => {
+    const storage = memoryStorage();
+    storage.prepare(bootstrapIdentity("main", 1, ["weur"]));
+    const view = storage.view(id);
+    const life = { ...lifeOf("orders", { fork }), deleted: true };
+    expect([lower, upper].map((slots) => movedTo("orders", life, view, slots))).toEqual([0x9000, null]);
+    expect(movedTo("orders", null, view, lower)).toBeNull();
+  });
+});

@@ -1,0 +1,158 @@
+import type { RaftInit } from "../../../../src/core/raft/boot.ts";
+import type { Configuration } from "../../../../src/core/raft/configuration.ts";
+import type { Message } from "../../../../src/core/raft/messages.ts";
+import { Raft } from "../../../../src/core/raft/raft.ts";
+import type { ConfirmedRead, Persist } from "../../../../src/core/raft/ready.ts";
+import {
+  type Entry,
+  type HardState,
+  type Index,
+  type LogReader,
+  type NodeId,
+  noSnapshot,
+  type SleepMark,
+  type SnapshotMark,
+  type Term,
+  toIndex,
+} from "../../../../src/core/raft/types.ts";
+import { entriesOf } from "./entries.ts";
+
+/** All that a node stores, as immutable values, so that the written and the durable state can differ. */
+export interface Image {
+  readonly hardState: HardState;
+  readonly sleepMark: SleepMark | null;
+  readonly snapshot: SnapshotMark;
+  /** In order. Up to the snapshot's end some may be missing. */
+  readonly log: readonly Entry[];
+}
+
+/** The image of a node whose entries have these terms. By default the node is in the term of its last entry. */
+export function imageOf(
+  terms: readonly Term[] = [],
+  currentTerm: Term = terms.at(-1) ?? 0,
+  votedFor: NodeId | null = null,
+): Image {
+  return {
+    hardState: { currentTerm, votedFor },
+    sleepMark: null,
+    snapshot: noSnapshot,
+    log: entriesOf(terms),
+  };
+}
+
+/** The last index and term of a log. */
+export function endOf({ log, snapshot }: Image): { readonly lastIndex: Index; readonly lastTerm: Term } {
+  const last = log.at(-1);
+  if (last === undefined || last.index <= snapshot.index)
+    return { lastIndex: snapshot.index, lastTerm: snapshot.term };
+  return { lastIndex: last.index, lastTerm: last.term };
+}
+
+/** What a core needs besides its disk. `configuration` precedes the log. */
+export interface CoreSetup extends Pick<RaftInit, "id" | "options" | "random" | "trace"> {
+  readonly configuration: Configuration;
+}
+
+/** What leaves a node. */
+export interface Outputs {
+  readonly messages: readonly Message[];
+  readonly reads: readonly ConfirmedRead[];
+}
+
+/** What a core wrote, and the outputs that wait until this is durable. */
+export interface Effects extends Outputs {
+  readonly writes: readonly Persist[];
+}
+
+/**
+ * The disk of a pure Raft node. The tests of Raft, the explorer and the site's simulation all run the core on it. Each of them
+ * decides by itself when a write becomes `durable`, and when a message arrives.
+ */
+export class Disk implements LogReader {
+  written: Image;
+  durable: Image;
+
+  constructor(image = imageOf()) {
+    this.written = image;
+    this.durable = image;
+  }
+
+  get log(): readonly Entry[] {
+    return this.written.log;
+  }
+
+  /** Starts a core from what is written. */
+  boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
+    const { hardState, sleepMark, snapshot } = this.written;
+    const stored = { hardState, sleepMark, snapshot, ...endOf(this.written) };
+    const base = { configuration, index: toIndex(0) };
+    return new Raft({ id, options, random, trace, base, log: this, ...stored }, now);
+  }
+
+  /** Takes the effects of the core's last input, and writes them. */
+  take(raft: Raft): Effects {
+    const { persist, afterPersist } = raft.ready();
+    if (persist === null) return { writes: [], ...afterPersist };
+    this.written = imageAfter(this.written, persist);
+    return { writes: [persist], ...afterPersist };
+  }
+
+  /** Ends a cycle as `src/node/member.ts` does: takes the effects of the input, and lets a leader replicate. */
+  endCycle(raft: Raft, now: number, maySleep = true): Effects {
+    const input = this.take(raft);
+    raft.replicate(now, maySleep);
+    const replication = this.take(raft);
+    return { writes: [...input.writes, ...replication.writes], ...both(input, replication) };
+  }
+
+  /** Loses the writes that are not durable. */
+  crash(): void {
+    this.written = this.durable;
+  }
+
+  term(index: Index): Term | null {
+    return index === 0 ? 0 : (this.#between(index, index)[0]?.term ?? null);
+  }
+
+  configuration(upTo: Index): Entry | null {
+    return this.#between(toIndex(1), upTo).findLast(({ kind }) => kind === "configuration") ?? null;
+  }
+
+  entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
+    return firstBytes(this.#between(from, to), bytesMax);
+  }
+
+  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
+    return firstBytes(this.#between(from, to).slice(0, countMax), bytesMax);
+  }
+
+  #between(from: Index, to: Index): readonly Entry[] {
+    return this.log.filter(({ index }) => index >= from && index <= to);
+  }
+}
+
+export const both = (a: Outputs, b: Outputs): Outputs => ({
+  messages: [...a.messages, ...b.messages],
+  reads: [...a.reads, ...b.reads],
+});
+
+/** The image after a write: hard state, sleep, truncation, snapshot, entries, in that order. */
+function imageAfter(image: Image, { hardState, sleep, truncateFrom, snapshot, append }: Persist): Image {
+  const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
+  return {
+    hardState: hardState ?? image.hardState,
+    sleepMark: sleep === "awake" ? null : (sleep ?? image.sleepMark),
+    snapshot: snapshot?.mark ?? image.snapshot,
+    log: [...kept, ...(snapshot?.rows ?? []), ...append],
+  };
+}
+
+/** The first of `entries`, up to `bytesMax` bytes together, but at least one. */
+function firstBytes(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
+  let bytes = 0;
+  const end = entries.findIndex(({ data }, i) => {
+    bytes += data.byteLength;
+    return i > 0 && bytes > bytesMax;
+  });
+  return end === -1 ? entries : entries.slice(0, end);
+}

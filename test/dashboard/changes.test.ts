@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import type { ClusterMember, ClusterStatus } from "../../src/client/cluster-status.ts";
+import { changesBetween, withElections } from "../../src/dashboard/cluster/changes.ts";
+
+const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
+  ...{ id, region: "weur", part: "voter", state: "started", role: "follower" },
+  ...member,
+});
+
+const status = (members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus => ({
+  ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
+  ...{ lastTransfer: null, storageFull: false, unhealthySubscriptions: [], configuration: null, members },
+  ...status,
+});
+
+const two = status([member(1), member(2)]);
+const lost = { state: "unreachable", role: undefined } as const;
+
+test.each<[string, ClusterStatus, ClusterStatus, string[]]>([
+  ["nothing", two, { ...two, commitIndex: 20 }, []],
+  ["a lost leader", two, { ...two, leader: null }, ["The cluster has no leader."]],
+  ["an election", two, { ...two, leader: 2, term: 2 }, ["Node 2 leads now, in term 2."]],
+  ["the same leader in a new term", two, { ...two, term: 2 }, ["Node 1 leads again, in term 2."]],
+  [
+    "a candidate",
+    two,
+    status([member(1), member(2, { role: "pre-candidate" })]),
+    ["Node 2 (weur) asks the others for their votes."],
+  ],
+  ["a lost node", two, status([member(1), member(2, lost)]), ["Node 2 (weur) does not answer."]],
+  [
+    "a lost storage",
+    status([member(1), member(2, lost)]),
+    status([member(1), member(2, { state: "absent", role: undefined })]),
+    ["Node 2 (weur) has lost its storage."],
+  ],
+  ["a node that is back", status([member(1), member(2, lost)]), two, ["Node 2 (weur) answers again."]],
+  [
+    "a new node",
+    two,
+    status([member(1), member(2), member(3, { part: "learner" })]),
+    ["Node 3 (weur) was added, and receives the log."],
+  ],
+  [
+    "a node that counts",
+    status([member(1), member(2, { part: "learner" })]),
+    two,
+    ["Node 2 (weur) has the whole log, and counts now."],
+  ],
+  ["a removed node", two, status([member(1)]), ["Node 2 (weur) was removed."]],
+  ["sleep", two, { ...two, asleep: true }, ["The cluster fell asleep."]],
+])("the page tells of %s", (_, before, after, changes) => {
+  expect(changesBetween(before, after)).toEqual(changes);
+});
+
+test("a sleeping cluster that stops answering did not wake up", () => {
+  const changes = changesBetween({ ...two, asleep: true }, { ...two, leader: null });
+  expect(changes).not.toContain("The cluster woke up.");
+});
+
+test("the elections of the last minute are counted, and not two looks at one term", () => {
+  const terms = [1, 2, 2, 4, 4, 5];
+  const looks = terms.map((term, at) => ({ value: { ...two, term }, at: at * 20_000 }));
+  const counts = looks.map((_, at) =>
+    looks
+      .slice(0, at + 1)
+      .reduce<readonly number[]>((times, now, i, all) => withElections(times, all[i - 1] ?? now, now), []),
+  );
+  expect(counts.map(({ length }) => length)).toEqual([0, 1, 1, 2, 1, 2]);
+});

@@ -1,0 +1,100 @@
+import type { RegistryParts } from "../../src/dispatcher/registry.ts";
+import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
+import type { Env } from "../../src/protocol/platform/env.ts";
+import { delivererPaths } from "../../src/protocol/transport/deliverer.ts";
+import { backingOf } from "../../src/routing/subscription-store.ts";
+import { createApi } from "../../src/routing/visit.ts";
+import type { FakeNodes } from "../worker/api/fake-nodes.ts";
+import { Harness, type Vars } from "../worker/api/harness.ts";
+
+/** The deliverer objects without the platform: their alarms never ring. */
+export class FakeDeliverers {
+  /** Every object that was reached, and the region that it was placed in. */
+  readonly touched = new Map<string, string | undefined>();
+  /** The paths of all requests. */
+  readonly paths: string[] = [];
+  /** The operations that they received. */
+  readonly operations: unknown[] = [];
+  /** No request reaches them. */
+  isDown = false;
+  /** What each of them has noted of its delays. */
+  delays: string | null = null;
+  /** The next request to this path hangs until `until` has resolved. */
+  hold: { readonly path: string; readonly until: () => Promise<void> } | null = null;
+  /** How far their clock is ahead of this machine's, ms. */
+  aheadMs = 0;
+  readonly #nodes: FakeNodes;
+  readonly #served = new Map<string, Subscriptions>();
+
+  constructor(nodes: FakeNodes) {
+    this.#nodes = nodes;
+  }
+
+  /** The binding, as the platform provides it. */
+  get namespace(): DurableObjectNamespace {
+    const stubOf = (cluster: string, hint?: DurableObjectNamespaceGetDurableObjectOptions) => {
+      if (!this.touched.has(cluster)) this.touched.set(cluster, hint?.locationHint);
+      return { fetch: (url: string, init: RequestInit) => this.#fetch(cluster, new Request(url, init)) };
+    };
+    return { idFromName: (name: string) => name, get: stubOf } as unknown as DurableObjectNamespace;
+  }
+
+  async #fetch(cluster: string, request: Request): Promise<Response> {
+    if (this.isDown) throw new Error("the object can't be reached");
+    const { pathname } = new URL(request.url);
+    this.paths.push(pathname);
+    const { hold } = this;
+    if (hold?.path === pathname) {
+      this.hold = null;
+      await hold.until();
+    }
+    if (pathname === delivererPaths.operation) this.operations.push(await request.clone().json());
+    return this.#of(cluster).serve(request);
+  }
+
+  #of(cluster: string): Subscriptions {
+    const served =
+      this.#served.get(cluster) ?? new Subscriptions(this.#backing(cluster), this.#world(), 0.25);
+    this.#served.set(cluster, served);
+    return served;
+  }
+
+  #world(): RegistryParts {
+    const notes = new Map<string, string>();
+    return {
+      now: () => Date.now() + this.aheadMs,
+      random: () => 0.5,
+      arm: () => {},
+      note: (name, text) => void notes.set(name, text),
+      noted: (name) => (name === "delays" ? this.delays : (notes.get(name) ?? null)),
+    };
+  }
+
+  #backing(cluster: string) {
+    const nodes = this.#nodes;
+    let now = 0;
+    const sleep = async (ms: number): Promise<void> => {
+      now += ms;
+    };
+    const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
+    const env = { CLUSTER: cluster, REGIONS: "wnam,enam,weur" } as Env;
+    return backingOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, place: null }));
+  }
+}
+
+/** The API with its deliverers. */
+export function withDeliverers(vars: Vars): {
+  readonly harness: Harness;
+  readonly deliverers: FakeDeliverers;
+} {
+  const late: { deliverers?: FakeDeliverers } = {};
+  const namespace = {
+    get DELIVERERS() {
+      return late.deliverers?.namespace as DurableObjectNamespace;
+    },
+  };
+  const harness = new Harness(Object.assign(namespace, vars) as Vars);
+  const deliverers = new FakeDeliverers(harness.nodes);
+  late.deliverers = deliverers;
+  return { harness, deliverers };
+}

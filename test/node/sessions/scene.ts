@@ -1,0 +1,135 @@
+import { expect } from "vitest";
+import { createCommand } from "../../../src/core/log/state.ts";
+import type { Command } from "../../../src/core/log/types.ts";
+import { FanOut } from "../../../src/node/reading/fan-out.ts";
+import { Session, type SessionNode, type Wire } from "../../../src/node/sessions/session.ts";
+import { Unread } from "../../../src/node/sessions/unread.ts";
+import { everything } from "../../../src/protocol/auth/grant.ts";
+import { serverMessage } from "../../../src/protocol/sessions/output.ts";
+import { readerOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
+import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
+import { Shares } from "../../../src/protocol/transport/pace.ts";
+import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { Leader } from "../leader.ts";
+
+// biome-ignore lint/suspicious/noExplicitAny: tests look into whatever was said
+type Said = any;
+
+/** The runtime's buffer of a socket. Nothing leaves it until a test says so. */
+export class FakeBuffer extends EventTarget {
+  bufferedAmount = 0;
+  isReleased = false;
+
+  send(message: string | ArrayBuffer | ArrayBufferView): void {
+    this.bufferedAmount += typeof message === "string" ? message.length : message.byteLength;
+  }
+}
+
+/** The client's end of a session's socket. */
+export class FakeWire implements Wire {
+  /** Messages, parsed where they are text. */
+  readonly said: Said[] = [];
+  /** Messages that are text, as they were sent. */
+  readonly texts: string[] = [];
+  closed: { readonly code: number; readonly reason: string } | null = null;
+  saved: SessionState | null = null;
+  readonly buffer = new FakeBuffer();
+  /** Counts a message as unread. */
+  count: (message: string | Uint8Array) => void = () => {};
+
+  /** What is said as a message has to be one of the documented ones, member for member. */
+  send(message: string | Uint8Array): void {
+    const said = typeof message === "string" ? JSON.parse(message) : new TextDecoder().decode(message);
+    if (typeof message === "string") this.texts.push(message);
+    if (typeof message === "string") expect(said).toEqual(serverMessage.parse(said));
+    this.said.push(said);
+    this.count(message);
+  }
+
+  close(code: number, reason: string): void {
+    this.closed = { code, reason };
+  }
+
+  save(state: SessionState): void {
+    this.saved = structuredClone(state);
+  }
+}
+
+/** A node that leads alone, and sessions at it. */
+export class Place implements SessionNode {
+  readonly leader = new Leader([1]);
+  readonly tails = new FanOut(() => this.leader.node.replica, this.leader.host, {
+    pageRecords: 10,
+    pageBytes: 10_000,
+    roundBytes: 100_000,
+    stallMs: 5_000,
+  });
+  readonly tailPlaces = new Shares(100);
+  readonly room = new Shares(8_388_608);
+  readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
+  readonly firstSlot = 0;
+  readonly lastCall = { ms: 0 };
+  readonly logged: object[] = [];
+  /** What was asked of the node. */
+  readonly asked: Request[] = [];
+  /** Answers a request in the node's place; null leaves it to the node. */
+  instead: (request: Request) => Promise<Answer> | null = () => null;
+
+  constructor() {
+    this.leader.host.flush();
+    this.run(createCommand("a"));
+  }
+
+  readonly ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
+    this.asked.push(request);
+    return answerTo(request, await (this.instead(request) ?? this.#askLeader(request)));
+  };
+
+  #askLeader(request: Request): Promise<Answer> {
+    return new Promise((resolve) => {
+      this.leader.node.request(request, 5_000, true, resolve);
+      this.leader.host.flush();
+    });
+  }
+
+  readonly pause = (ms: number): Promise<void> =>
+    new Promise((resolve) => {
+      this.leader.host.after(ms, resolve);
+    });
+
+  readonly now = (): number => this.leader.host.now();
+
+  charge(tenant: string, ms: number): void {
+    this.leader.node.replica?.pace.charge(tenant, ms);
+  }
+
+  log(line: object): void {
+    this.logged.push(line);
+  }
+
+  guard(run: () => void): void {
+    run();
+    this.tails.settled();
+  }
+
+  run(command: Command): void {
+    this.guard(() => this.leader.run({ kind: "command", command }));
+  }
+
+  /** Time passes: rounds that are due take place. */
+  pass(ms = 1_000): void {
+    this.leader.host.pass(ms);
+  }
+
+  open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
+    const wire = new FakeWire();
+    const state = { face: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
+    wire.count = (message) => this.unread.send(wire.buffer, readerOf(state), message);
+    const session = new Session(wire, this, state);
+    this.guard(() => session.begin());
+    return { session, wire };
+  }
+}
+
+/** Lets all promises that can be settled be settled. */
+export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -1,0 +1,200 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { encodeRecords } from "../../../src/core/log/records.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { Fleet } from "../fleet.ts";
+import { options } from "../leader.ts";
+import { Station } from "./station.ts";
+
+const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
+const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x8000);
+const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) >= 0x8000);
+
+let fleet: Fleet;
+beforeEach(() => {
+  fleet = new Fleet({ ...options, uncommittedBytesMax: 1_000_000 });
+  for (const name of [low, high]) run(createCommand(name));
+});
+
+const run = (command: Command, node = "main/1") => fleet.ask(node, { kind: "command", command });
+const fork = (name: string, sourceName: string) =>
+  run(createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } }));
+const step = () => fleet.node("main/1").status()?.split?.step;
+const plan = () => fleet.ask("main/1", { kind: "split" });
+
+function split(): void {
+  plan();
+  fleet.until(() => step() === undefined);
+}
+
+const append = (log: string, id = 0) => ({ kind: "append", id, log, records: [{ data: `${id}` }] });
+const numbered = (log: string, seq: number) => ({
+  ...append(log, seq),
+  producer: { id: "p", epoch: 0, seq },
+});
+const tail = (log: string, number = 0, from = 0) => ({ kind: "tail", tail: number, log, from });
+const upTo = (count: number) => Array.from({ length: count }, (_, at) => at);
+
+describe.each(["main/1", "main/2"])("a session at %s from before a split", (node) => {
+  test.each([
+    ["with a producer", numbered],
+    ["without one", append],
+  ])("loses, doubles and reorders nothing of a pipeline %s", async (_, batch) => {
+    const old = new Station(fleet, node);
+    await old.request(tail(low, 0), tail(high, 1));
+    plan();
+    let count = 0;
+    for (; !old.outcomes.includes("moved"); count += 1) {
+      for (const log of [low, high]) old.say(batch(log, count));
+      await old.step();
+    }
+    await old.until(() => old.outcomes.length === 2 + 2 * count && old.texts(0).length === count);
+    const ofHigh = old.outcomes.slice(2).filter((_, at) => at % 2 === 1);
+    const stored = ofHigh.indexOf("moved");
+    expect(stored).toBeGreaterThan(0);
+    expect(ofHigh).toEqual(upTo(count).map((at) => (at < stored ? "appended" : "moved")));
+    const ends = old.wire.said.filter(({ kind }) => kind === "moved");
+    expect(ends).toEqual([{ kind: "moved", tail: 1, next: old.texts(1).length }]);
+
+    // A producer may also send again what is stored.
+    const again = upTo(count).slice(batch === numbered ? 0 : stored);
+    const next = new Station(fleet, "main~8/2");
+    await next.request(tail(high, 1, ends[0].next), ...again.map((at) => batch(high, at)));
+    await next.until(() => next.texts(1).length >= count - ends[0].next);
+    const all = upTo(count).map(String);
+    expect([old.texts(0), [...old.texts(1), ...next.texts(1)]]).toEqual([all, all]);
+    expect(await next.request({ ...append(high), expected_seq: count })).toEqual(["appended"]);
+    expect(old.wire.closed).toBeNull();
+  });
+
+  test("serves a fork where its source is, whatever its name", async () => {
+    fork(otherHigh, low);
+    fork(otherLow, high);
+    const session = new Station(fleet, node);
+    split();
+    expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["appended", "tailing"]);
+    expect(await session.request(append(otherLow), tail(otherLow, 1))).toEqual(["moved", "moved"]);
+  });
+
+  test.each([
+    ["log-not-found", []],
+    ["log-gone", [otherLow]],
+  ])(
+    "says %s of a deleted fork only if an alias has led it: the name may have a new log",
+    async (why, forks) => {
+      fork(otherHigh, low);
+      for (const name of forks) fork(name, otherHigh);
+      const session = new Station(fleet, node);
+      split();
+      const slot = slotOf(low);
+      fleet.ask("main/1", { kind: "command", command: { kind: "delete", name: otherHigh }, slot });
+      expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["moved", "moved"]);
+      const led = new Station(fleet, node, { alias: { log: otherHigh, slot } });
+      expect(await led.request(append(otherHigh), tail(otherHigh))).toEqual([why, why]);
+    },
+  );
+
+  test("says that a log is missing only if its name has stayed", async () => {
+    const session = new Station(fleet, node);
+    split();
+    run(createCommand(otherHigh), "main~8/1");
+    expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["moved", "moved"]);
+    const missing = ["log-not-found", "log-not-found"];
+    expect(await session.request(append(otherLow), tail(otherLow))).toEqual(missing);
+  });
+});
+
+test("a session says `moved` before its own node has heard of the split", async () => {
+  const session = new Station(fleet, "main/2");
+  plan();
+  fleet.until(() => step() === "founding");
+  fleet.passes = (_, to) => to !== "main/2";
+  fleet.until(() => fleet.node("main~8/1").replica !== null);
+  run(createCommand(otherHigh), "main~8/1");
+  // Only the leader's answer to this append gets through.
+  fleet.node("main/2").receive = () => {};
+  fleet.passes = () => true;
+  expect(await session.request(append(otherHigh))).toEqual(["moved"]);
+  expect(fleet.node("main/2").replica?.slots.until).toBe(0x1_0000);
+});
+
+test("a session stores no append behind one that got `moved`, although a fork has brought its name here", async () => {
+  const session = new Station(fleet, "main/2");
+  plan();
+  fleet.until(() => step() === undefined);
+  expect(await session.request(append(otherHigh, 0))).toEqual(["moved"]);
+  const fork = createCommand(otherHigh, { fork: { sourceName: low, anchor: null, subOffset: 0, at: null } });
+  expect(fleet.ask("main/1", { kind: "command", command: fork, slot: slotOf(low) })).toMatchObject({
+    outcome: { kind: "created" },
+  });
+  expect(await session.request(append(otherHigh, 1), append(low))).toEqual(["moved", "appended"]);
+  const next = new Station(fleet, "main/2");
+  expect(await next.request(append(otherHigh, 0))).toEqual(["appended"]);
+});
+
+test("a session that an alias has led says that its log is missing only while the alias's slot is here", async () => {
+  const stays = new Station(fleet, "main/2", { alias: { log: otherHigh, slot: slotOf(low) } });
+  const leaves = new Station(fleet, "main/2", { alias: { log: otherLow, slot: slotOf(high) } });
+  split();
+  const missing = ["log-not-found", "log-not-found"];
+  expect(await stays.request(append(otherHigh), tail(otherHigh))).toEqual(missing);
+  expect(await leaves.request(append(otherLow), tail(otherLow))).toEqual(["moved", "moved"]);
+});
+
+test("a session in the new group serves a fork whose name has stayed behind", async () => {
+  fork(otherLow, high);
+  split();
+  const session = new Station(fleet, "main~8/3");
+  expect(await session.request(append(otherLow), append(low))).toEqual(["appended", "moved"]);
+});
+
+test("a tail that moves before its snapshot is sent finds the snapshot in the new group", async () => {
+  const old = new Station(fleet, "main/2");
+  await old.request(append(high, 0), append(high, 1));
+  const value = encodeRecords([{ format: "text", headers: [], value: new TextEncoder().encode("state") }]);
+  run({ kind: "snapshot", name: high, before: toSeq(1), value });
+  const fromSnapshot = { ...tail(high), from: "snapshot" };
+  await old.request({ ...fromSnapshot, credit: 0 });
+  split();
+  old.say({ kind: "credit", tail: 0, bytes: 1_000 });
+  await old.until(() => old.wire.said.at(-1).kind === "moved");
+  expect(old.wire.said.slice(-2)).toMatchObject([{ kind: "tailing" }, { kind: "moved", next: 1 }]);
+
+  const next = new Station(fleet, "main~8/2");
+  await next.request(fromSnapshot);
+  await next.until(() => next.texts(0).length > 0);
+  const records = [{ seq: 1, data: "1" }];
+  expect(next.wire.said.at(-1)).toMatchObject({ snapshot: { before: 1, data: "state" }, records });
+});
+
+describe("a socket that slept through a split", () => {
+  /** The socket of a tail of `high`, at a node that has lost its memory. */
+  async function woken(face: "session" | "tail" | "events" | "bell"): Promise<Station> {
+    const before = new Station(fleet, "main/3");
+    await before.request(tail(high));
+    split();
+    fleet.restart("main/3");
+    return new Station(fleet, "main/3", { ...before.wire.saved, face });
+  }
+
+  test("of a session ends the moved tail, and stays open", async () => {
+    const session = await woken("session");
+    await session.until(() => session.wire.said.length > 0);
+    expect(session.wire.said).toEqual([{ kind: "moved", tail: 0, next: 0 }]);
+    expect(session.wire.saved?.tails).toEqual([]);
+    expect(await session.request(tail(low))).toEqual(["tailing"]);
+  });
+
+  test.each([
+    ["tail", ['{"kind":"moved","tail":0,"next":0}']],
+    ["events", []],
+    ["bell", ["moved"]],
+  ] as const)("of the kind %s is closed with 1012", async (face, last) => {
+    const socket = await woken(face);
+    const sent: unknown[] = [];
+    socket.wire.send = (message) => sent.push(message);
+    await socket.until(() => socket.wire.closed !== null);
+    expect([sent, socket.wire.closed]).toEqual([last, { code: 1012, reason: "moved" }]);
+  });
+});

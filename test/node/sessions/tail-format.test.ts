@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { messageFormat } from "../../../src/protocol/sessions/messages.ts";
+import type { Page } from "../../../src/protocol/transport/requests.ts";
+import { Leader } from "../leader.ts";
+import { appendTo } from "../storage/fixture.ts";
+
+function pageOf(count: number): Page {
+  const leader = new Leader([1]);
+  leader.host.flush();
+  leader.run({ kind: "command", command: createCommand("a") });
+  leader.run({ kind: "command", command: appendTo("a", { count }) });
+  const range = {
+    name: "a",
+    from: { at: "earliest" },
+    until: null,
+    recordsMax: 10,
+    bytesMax: 1_000,
+  } as const;
+  const page = leader.node.replica?.page(range, toIndex(3));
+  if (page?.kind !== "page") throw new Error("there is no page");
+  return page;
+}
+
+test("a page is written once for all tails of one number, and is not kept for each other number", () => {
+  const page = pageOf(2);
+  const first = messageFormat.records(0, page);
+  const other = messageFormat.records(1, page);
+  expect(JSON.parse(String(other.message))).toEqual({ ...JSON.parse(String(first.message)), tail: 1 });
+  expect(messageFormat.records(0, page)).toBe(first);
+  expect(messageFormat.records(1, page)).not.toBe(other);
+});

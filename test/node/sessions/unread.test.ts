@@ -1,0 +1,156 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
+import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
+import type { Answer } from "../../../src/protocol/transport/requests.ts";
+import { appendTo } from "../storage/fixture.ts";
+import { FakeBuffer, Place, settled } from "./scene.ts";
+
+let place: Place;
+beforeEach(() => {
+  place = new Place();
+  place.run(appendTo("a"));
+});
+
+/** A session of a tenant. */
+function client(tenant: string) {
+  const { session, wire } = place.open({ tenant });
+  const say = async (message: unknown): Promise<void> => {
+    place.guard(() => session.message(JSON.stringify(message)));
+    await settled();
+    place.pass();
+  };
+  const follow = () => say({ kind: "tail", tail: 1, log: "a", from: 0 });
+  return { session, wire, say, follow, kinds: () => wire.said.slice(1).map(({ kind }) => kind) };
+}
+
+/** Another socket of the tenant, with bytes that its client has not read. */
+function stalled(tenant: string, bytes: number = unreadBytesMax.records): FakeBuffer {
+  const buffer = new FakeBuffer();
+  place.unread.send(buffer, tenant, new Uint8Array(bytes));
+  return buffer;
+}
+
+describe("the tails of a tenant with too many unread bytes", () => {
+  test("get no records, whatever credit they bring", async () => {
+    stalled("a");
+    const { follow, say, kinds } = client("a");
+    await follow();
+    await say({ kind: "credit", tail: 1, bytes: 100_000 });
+    await say({ kind: "untail", tail: 1 });
+    await follow();
+    expect(kinds()).toEqual(["tailing", "untailed", "tailing"]);
+  });
+
+  test.each<[string, (buffer: FakeBuffer) => unknown]>([
+    ["read", (buffer) => Object.assign(buffer, { bufferedAmount: 0 })],
+    ["lost with their open socket", (buffer) => buffer.dispatchEvent(new Event("error"))],
+    ["dropped with their closed socket", (buffer) => Object.assign(buffer, { isReleased: true })],
+  ])("go on by themselves once these are %s", async (_, free) => {
+    const buffer = stalled("a");
+    const { follow, kinds } = client("a");
+    await follow();
+    expect(kinds()).toEqual(["tailing"]);
+    free(buffer);
+    place.guard(() => place.pass());
+    expect(kinds()).toEqual(["tailing", "records"]);
+  });
+
+  test("are dropped if there is news after they have waited for too long", async () => {
+    stalled("a");
+    const { follow, wire } = client("a");
+    await follow();
+    place.pass(5_000);
+    place.run(appendTo("a"));
+    expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 1, resume: 0 });
+  });
+
+  test("hold up no other tenant", async () => {
+    stalled("a", unreadBytesMax.all);
+    const { follow, kinds } = client("b");
+    await follow();
+    expect(kinds()).toEqual(["tailing", "records"]);
+  });
+});
+
+describe("unread bytes", () => {
+  test("close the sessions of a tenant that goes on asking for answers", async () => {
+    stalled("a", unreadBytesMax.all - 2_000);
+    const { say, wire, kinds } = client("a");
+    for (let tail = 0; tail < 10; tail += 1) await say({ kind: "untail", tail });
+    expect(wire.closed?.code).toBe(closeCodes.overloaded);
+    expect(kinds()).toContain("untailed");
+  });
+
+  test("include what each short message takes in memory, until that message is read", () => {
+    const buffer = new FakeBuffer();
+    for (let sent = 0; sent < 70_000; sent += 1) place.unread.send(buffer, "a", "x");
+    const hasRoomWith = (left: number): boolean => {
+      buffer.bufferedAmount = left;
+      place.pass();
+      return place.unread.hasRoomForRecords("a");
+    };
+    expect([hasRoomWith(69_000), hasRoomWith(60_000)]).toEqual([false, true]);
+  });
+
+  test("of others leave room for a tenant that has none", () => {
+    for (const tenant of ["a", "b"]) stalled(tenant, unreadBytesMax.all);
+    expect(place.unread.hasRoomForRecords("c")).toBe(true);
+  });
+
+  test("are not counted by a runtime without bufferedAmount", () => {
+    const unread = new Unread(place.leader.host, () => false);
+    unread.send({ send: () => {}, addEventListener: () => {} }, "a", "x");
+    expect(unread.hasRoomForRecords("a")).toBe(true);
+  });
+
+  test("hold up no token for all logs, and its own hold up no tenant", async () => {
+    stalled("", 2 * unreadBytesMax.all);
+    const clients = [client(""), client("a")];
+    for (const { follow } of clients) await follow();
+    for (const { kinds } of clients) expect(kinds()).toEqual(["tailing", "records"]);
+  });
+});
+
+describe("the sessions of a tenant", () => {
+  test("have no more tails together than its share, until one ends, and leave places for others", async () => {
+    const clients = Array.from({ length: 100 }, () => client("a"));
+    for (const { follow } of clients) await follow();
+    const [late, other] = [client("a"), client("b")];
+    await late.follow();
+    expect(late.wire.said.at(-1)).toMatchObject({ problem: { type: "/problems/too-many-requests" } });
+    clients[0]?.session.gone();
+    await late.follow();
+    await other.follow();
+    expect([late.kinds().at(-1), other.kinds().at(-1)]).toEqual(["records", "records"]);
+  });
+
+  test("pay for the headers and escapes of an append, also if it is refused", async () => {
+    const charge = vi.spyOn(place, "charge");
+    const records = Array(100).fill({ data: "\n", headers: { a: "", b: "" } });
+    await client("a").say({ kind: "append", id: 1, log: "none", records });
+    expect(charge).toHaveBeenCalledWith("a", expect.closeTo(0.7));
+  });
+
+  test("keep no records of an append whose answer waits for its turn", async () => {
+    const first = Promise.withResolvers<Answer>();
+    const batches: WeakRef<Uint8Array>[] = [];
+    place.instead = (request) => {
+      const [command] = request.kind === "commands" ? request.commands : [];
+      if (command?.kind !== "append") return null;
+      if (command.name === "a") return first.promise;
+      batches.push(new WeakRef(command.records));
+      return Promise.resolve({ kind: "failure", reason: "busy", leader: null });
+    };
+    const { say, kinds } = client("a");
+    for (const [id, log] of ["a", "b"].entries())
+      await say({ kind: "append", id, log, records: [{ data: "x" }] });
+    place.asked.length = 0;
+    await settled();
+    setFlagsFromString("--expose-gc");
+    runInNewContext("gc")();
+    expect(kinds()).toEqual([]);
+    expect(batches.map((batch) => batch.deref())).toEqual([undefined]);
+  });
+});

@@ -1,0 +1,33 @@
+import { archival } from "../../../src/core/log/archive.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { type Command, toSeq, type Volume } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { appendTo, begun, command, everything, lastIndex, persist, run } from "./fixture.ts";
+
+const pair = appendTo("a", { count: 2 });
+/** Of each batch here. */
+export const batchBytes = pair.records.length;
+
+/** An untouched storage gets a log `a` with ten batches of two records, the first appended at 10 and each 10 ms later. */
+export function fill<T extends Storage>(storage: T, create: Command = createCommand("a")): T {
+  run(begun(storage), [create], { now: 0 });
+  for (let i = 1; i <= 10; i += 1) run(storage, [pair], { now: 10 * i });
+  return storage;
+}
+
+export const volumeOf = (from: number, until: number, term = 1): Volume => {
+  const [end, timestamp] = [toSeq(until), 5 * until];
+  const parts = [{ until: end, timestamp, length: 9, checksum: 7 }];
+  const bytes = (until / 2) * batchBytes;
+  return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, parts };
+};
+
+/** Writes the entry about a volume of that log. False: it is refused. */
+export function archive(storage: Storage, volume: Volume, now = 200): boolean {
+  const entry = archival(toIndex(1), volume, storage.view(everything), now);
+  if (entry === null) return false;
+  storage.write(persist({ append: [command(lastIndex(storage) + 1, entry, volume.term)] }));
+  return true;
+}

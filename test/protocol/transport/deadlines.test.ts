@@ -1,0 +1,64 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Deadlines } from "../../../src/protocol/transport/time.ts";
+
+const lingerMs = 100;
+let ran: string[] = [];
+let deadlines = new Deadlines(Date.now, lingerMs);
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  ran = [];
+  deadlines = new Deadlines(Date.now, lingerMs);
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+const after = (ms: number, name = `${ms}`) => deadlines.after(ms, () => ran.push(name));
+
+test.each([1, lingerMs - 1, lingerMs, lingerMs + 1, 3_000])("one of %i ms runs exactly then, once", (ms) => {
+  after(ms);
+  vi.advanceTimersByTime(ms - 1);
+  expect(ran).toEqual([]);
+  vi.advanceTimersByTime(1);
+  expect(ran).toEqual([`${ms}`]);
+  vi.advanceTimersByTime(10_000);
+  expect(ran).toHaveLength(1);
+});
+
+test("many run in their order, whichever was set first", () => {
+  for (const ms of [250, 20, 3_000, 90, 110]) after(ms);
+  vi.advanceTimersByTime(60);
+  after(10, "late");
+  vi.advanceTimersByTime(3_000);
+  expect(ran).toEqual(["20", "late", "90", "110", "250", "3000"]);
+});
+
+test("one that is given up does not run, also if another of the same moment gives it up", () => {
+  const giveUp = after(50);
+  giveUp();
+  const second: (() => void)[] = [];
+  deadlines.after(60, () => second[0]?.());
+  second.push(after(60));
+  vi.advanceTimersByTime(1_000);
+  expect(ran).toEqual([]);
+});
+
+test("one that sets the next, as it runs, is followed by it", () => {
+  deadlines.after(10, () => after(10, "next"));
+  vi.advanceTimersByTime(19);
+  expect(ran).toEqual([]);
+  vi.advanceTimersByTime(1);
+  expect(ran).toEqual(["next"]);
+});
+
+test("all have one timer, which ends soon after they are given up", () => {
+  const each = Array.from({ length: 1_000 }, () => after(10_000));
+  expect(vi.getTimerCount()).toBe(1);
+  vi.advanceTimersByTime(5_000);
+  expect(vi.getTimerCount()).toBe(1);
+  for (const giveUp of each) giveUp();
+  vi.advanceTimersByTime(lingerMs);
+  expect(vi.getTimerCount()).toBe(0);
+});

@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { CodecError, pack, unpack } from "../../../src/core/log/packed.ts";
+import { firstFormat } from "../../../src/core/raft/format.ts";
+import { createEntry, type Message } from "../../../src/core/raft/messages.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
+
+const accepted: Message = {
+  type: "AppendEntriesAccepted",
+  ...{ from: 2, to: 1, term: 3, round: 4, matchIndex: toIndex(5) },
+  ...{ asleep: false, hasReaders: true, storageBytes: 9_900_000_000, format: firstFormat + 1 },
+};
+
+test("a follower's answer says how large its storage is, and which entries it understands", () => {
+  expect(decodeMessages(encodeMessages([accepted]))).toEqual([accepted]);
+});
+
+const entry = createEntry(toIndex(30), 31, "command", new Uint8Array([32]));
+const entries = [[30, 31, 1, entry.checksum, entry.data]];
+const envelope = { from: 1, to: 2, term: 3 };
+const question = { ...envelope, configurationIndex: toIndex(10) };
+const last = { lastIndex: toIndex(12), lastTerm: 13 };
+const [prevIndex, commitIndex, round] = [toIndex(14), toIndex(15), 16];
+
+test.each<[message: Message, packed: readonly unknown[]]>([
+  [{ type: "PreVote", ...question, ...last }, [0, 1, 2, 3, 12, 13, 10]],
+  [{ type: "PreVoteResponse", ...envelope, granted: true }, [1, 1, 2, 3, 1]],
+  [{ type: "RequestVote", ...question, ...last, isTransfer: true }, [2, 1, 2, 3, 12, 13, 1, 10]],
+  [{ type: "RequestVoteResponse", ...envelope, granted: false }, [3, 1, 2, 3, 0]],
+  [
+    {
+      type: "AppendEntries",
+      ...question,
+      prevIndex,
+      prevTerm: 17,
+      commitIndex,
+      round,
+      entries: [entry],
+      sleep: true,
+    },
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1],
+  ],
+  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, firstFormat + 1]],
+  [
+    {
+      type: "AppendEntriesRejected",
+      ...envelope,
+      round,
+      prevIndex,
+      hintIndex: toIndex(17),
+      hintTerm: 18,
+      commitIndex,
+    },
+    [6, 1, 2, 3, 16, 14, 17, 18, 15],
+  ],
+  [{ type: "TimeoutNow", ...envelope, lastIndex: toIndex(12) }, [7, 1, 2, 3, 12]],
+  [
+    {
+      type: "InstallSnapshot",
+      ...question,
+      ...last,
+      prevIndex,
+      snapshotIndex: toIndex(17),
+      checksum: 18,
+      entries: [entry],
+    },
+    [8, 1, 2, 3, 14, 12, 13, 17, 18, 10, entries],
+  ],
+  [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
+  [{ type: "Removed", ...envelope }, [10, 1, 2, 3]],
+  [{ type: "Faulty", ...envelope, fault: "damaged" }, [11, 1, 2, 3, 1]],
+])("$type keeps its form on the wire", (message, packed) => {
+  expect(encodeMessages([message])).toEqual(pack([packed]));
+  expect(decodeMessages(pack([packed]))).toEqual([message]);
+});
+
+const [fields = []] = unpack(encodeMessages([accepted])) as readonly (readonly unknown[])[];
+
+test("fields that a later version adds are ignored", () => {
+  expect(decodeMessages(pack([[...fields, "later"]]))).toEqual([accepted]);
+});
+
+test("a message that lacks a field, or is of an unknown type, is refused", () => {
+  expect(() => decodeMessages(pack([fields.slice(0, -1)]))).toThrow(CodecError);
+  expect(() => decodeMessages(pack([fields.with(0, 99)]))).toThrow(CodecError);
+});

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { Connection } from "../../../src/client/connection.ts";
+import { toMs } from "../../../src/client/options.ts";
+import { duration, instant } from "../../../src/tools/cli/command.ts";
+import { followLines } from "../../../src/tools/cli/commands/read.ts";
+import { shown } from "../../../src/tools/cli/files/write-out.ts";
+
+/** A page that ends at `next`, as the server gives it. */
+const page = (text: string, next: number, closed: boolean): Response =>
+  new Response(text, {
+    headers: { "Timberline-Next": `${next}`, "Timberline-Tail": `${next}`, "Timberline-Closed": `${closed}` },
+  });
+
+test("a log is followed through an outage that lasts longer than other requests are tried", async () => {
+  const answers = [page("a\n", 1, false), null, null, page("b\n", 2, true)];
+  const fetch = async () => answers.shift() ?? Promise.reject(new TypeError("fetch failed"));
+  const connection = new Connection({ url: "http://log.example", fetch, retryForMs: 0 });
+  const seen: string[] = [];
+  for await (const { records } of followLines(connection, "logs/a/records", "earliest"))
+    seen.push(...records);
+  expect(seen).toEqual(["a", "b"]);
+});
+
+test("a time is read as the API reads it, and one that could be another is refused", () => {
+  expect(instant("2026-01-31T08:00Z")).toBe(Date.UTC(2026, 0, 31, 8));
+  expect(instant("2024-02-29T08:00:01.5+01:30")).toBe(Date.UTC(2024, 1, 29, 6, 30, 1, 500));
+  expect(instant("1790000000000")).toBe(1_790_000_000_000);
+  const unclear = ["2026-01-31", "2026-01-31T08:00", "2026-02-31T08:00Z", "20261223", "1790000000", "foo 5"];
+  for (const text of unclear) expect(() => instant(text), text).toThrow("2026-01-31T08:00+01:00");
+});
+
+test("a duration is read as the client reads it, and needs a unit", () => {
+  const texts = ["250ms", "90s", "15m", "1.1h", "7d"] as const;
+  expect(texts.map(duration)).toEqual([250, 90_000, 900_000, 3_960_000, 604_800_000]);
+  expect(texts.map(toMs)).toEqual(texts.map(duration));
+  for (const text of ["5", "0s", "-1s", "1w", "1 s", `${"9".repeat(20)}d`])
+    expect(() => duration(text), text).toThrow("its unit");
+});
+
+test("a terminal gets records with their control characters shown, and a pipe gets their bytes", () => {
+  const [title, c1] = ["\u001b]0;root\u0007", "\u009b2J\u202e"];
+  const head = '{"seq":0,"timestamp":0,"headers":';
+  const text = `${head}{"a\\n":"\\u001b"},"data":${JSON.stringify(`${title}\t1\r\n2\r${c1}`)}}`;
+  const bytes = `${title}\t1\r\n2\r${c1}\n`;
+  expect(String(shown([text], "text", false))).toBe(bytes);
+  const safe = "^[]0;root^G\t1\r\n2^M\\u009b2J\\u202e\n";
+  expect(String(shown([text], "text", true))).toBe(safe);
+  // Headers have no place for a control character in either.
+  const place = "0 1970-01-01T00:00:00.000Z a^J=^[  ";
+  expect(String(shown([text], "full", true))).toBe(place + safe);
+  expect(String(shown([text], "full", false))).toBe(place + bytes);
+  const json = String(shown([text], "json", true));
+  expect(json).not.toMatch(/\p{Cc}(?!$)/u);
+  expect(JSON.parse(json)).toEqual(JSON.parse(text));
+});

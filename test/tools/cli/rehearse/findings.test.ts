@@ -1,0 +1,81 @@
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Account } from "../../../../src/tools/cli/rehearse/account.ts";
+import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
+import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
+import { suiteFinding } from "../../../../src/tools/cli/rehearse/suite.ts";
+import { throughputText } from "../../../../src/tools/cli/rehearse/timings.ts";
+import { bearer } from "../../../../src/tools/local/requests.ts";
+import { accountId, accountToken, Cloudflare } from "./cloudflare.ts";
+
+vi.mock("../../../../src/client/pause.ts", () => ({ pause: async () => undefined }));
+
+test.each([
+  ["1b 0a", "0a 1b", null],
+  ["0a 1b", "0a", "record 1 was acknowledged, and is missing or has other data."],
+  ["0a 0b", "0a 1b", "record 0 was acknowledged, and is missing or has other data."],
+  ["0a 1b", "1b 0a", "record 1 came in the place of record 0."],
+  ["0a 1b", "0a 0a 1b", "record 0 came in the place of record 1."],
+  ["0a 2b", "0a 1b 2b", "1 record more than acknowledged."],
+])("the account of records: acknowledged %s, seen %s", (acknowledged, seen, fault) => {
+  const entries = (text: string) => text.split(" ").map(([seq, data = ""]) => ({ seq: Number(seq), data }));
+  expect(differenceOf(entries(acknowledged), entries(seen))).toBe(fault);
+});
+
+test("the suite fails if a test failed, or if none ran", () => {
+  const results = (...statuses: string[]) => ({
+    testResults: [
+      { message: "", assertionResults: statuses.map((status, at) => ({ status, fullName: `test ${at}` })) },
+    ],
+  });
+  expect(suiteFinding(results("passed", "failed", "skipped"), false)).toMatchObject({
+    verdict: "failed",
+    result: "1 passed, 1 failed, 1 left out; test 1",
+  });
+  expect(suiteFinding(results("skipped"), true).verdict).toBe("failed");
+});
+
+test.each([
+  [[100, 200, 390], /^390 by 32 writers.*not full yet/],
+  [[100, 200, 210], /^210 by 32 writers.*is full/],
+  [[100, 200, 90], /^200 by 16 writers.*is full/],
+])("appends a second, after the rates %j", (rates, text) => {
+  expect(
+    throughputText(rates.map((perSecond, at) => ({ perSecond, writers: 8 << at, medianMs: 1 }))),
+  ).toMatch(text);
+});
+
+test("as the guide says, the free plan is enough for 128 writers, but not for 512", () => {
+  const shareOf = (writers: number) =>
+    Number(
+      /(\d+) % of a day/.exec(
+        estimateText({ regions: ["wnam", "enam", "weur"], time: 600_000, writers }),
+      )?.[1],
+    );
+  expect(shareOf(128)).toBeLessThan(100);
+  expect(shareOf(512)).toBeGreaterThan(100);
+});
+
+describe("the bill", () => {
+  /** Each question to the analytics gets the next of these numbers of rows. */
+  async function billedAfter(...rows: number[]) {
+    const cloudflare = new Cloudflare();
+    cloudflare.workers.add("trial");
+    cloudflare.analytics = (query) => {
+      expect(query).toMatch(/scriptName: "trial".*namespaceId: "trial\/TimberlineNode"/s);
+      const periodic = [{ sum: { rowsWritten: rows.shift() ?? 0, activeTime: 2e6 } }];
+      const invocations = [{ sum: { requests: 30 } }, { sum: { requests: 20 } }];
+      return { data: { viewer: { accounts: [{ invocations, periodic }] } }, errors: null };
+    };
+    vi.stubEnv("CLOUDFLARE_API_BASE_URL", (await cloudflare.listen()).CLOUDFLARE_API_BASE_URL);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    return new Account(accountId, bearer(accountToken)).billed("trial", 10, new AbortController().signal);
+  }
+
+  test("waits until the analytics have come and stay the same", async () => {
+    expect(await billedAfter(0, 0, 40, 90, 90)).toEqual({ requests: 50, rows: 90, activeS: 2 });
+  });
+
+  test("is unknown, not zero, if they never come", async () => {
+    await expect(billedAfter()).rejects.toThrow("not complete");
+  });
+});

@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { Timberline } from "../../../src/client/index.ts";
+import { attendedMs, unattendedEveryMs, watchMs } from "../../../src/dashboard/paces.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
+import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
+import { useCluster } from "../../cluster/local-cluster.ts";
+
+const cluster = useCluster({ strict: { plan: "free" }, vars: { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" } });
+
+/** The usage, once nothing was billed for longer than any alarm of a node takes. A tail that is billed for waiting fails here. */
+async function usageAtRest(): Promise<Usage> {
+  let before: Usage | null = null;
+  const isAtRest = async (): Promise<boolean> => {
+    const last = before;
+    before = await cluster.platform.usage();
+    return JSON.stringify(before) === JSON.stringify(last);
+  };
+  await expect.poll(isAtRest, { interval: 2 * Number(ELECTION_TIMEOUT_MS), timeout: 60_000 }).toBe(true);
+  return cluster.platform.usage();
+}
+
+/** What one act is billed, with all that follows from it. */
+async function costOf(act: () => Promise<unknown>): Promise<Usage> {
+  await cluster.platform.beginDay();
+  await act();
+  const usage = await usageAtRest();
+  expect(usage.refused).toEqual({});
+  return usage;
+}
+
+test("the day of a small site takes less than half of the free plan", async ({ annotate }) => {
+  const client = new Timberline({ url: cluster.url });
+  const log = client.log("visits");
+  await log.create();
+  await Promise.all(Array.from({ length: 100 }, () => log.append({ data: "x".repeat(1_000) })));
+  await usageAtRest();
+
+  // Between two looks the nodes leave memory. No view asks for more than the status and the metrics.
+  const look = await costOf(async () => {
+    for (const node of [1, 2, 3]) await cluster.platform.move(`main/${node}`);
+    await client.cluster().status();
+    await client.cluster().metrics();
+  });
+  const tail = log.tail({ from: 100 })[Symbol.asyncIterator]();
+  const append = await costOf(() => Promise.all([tail.next(), log.append({ data: "x".repeat(1_000) })]));
+  const read = await costOf(async () => (await fetch(`${cluster.url}/v1/logs/visits/records`)).text());
+  await tail.return?.();
+
+  // Each append and each read starts the nodes too, which costs less than a look.
+  const looks = attendedMs / watchMs.nodes + 86_400_000 / unattendedEveryMs + 200;
+  for (const item of Object.keys(freeDay) as (keyof Billed)[]) {
+    const day = looks * look[item] + 100 * (append[item] + read[item]);
+    await annotate(`${item}: ${Math.round(day)} of ${Math.round(freeDay[item])}`);
+    expect(day, item).toBeGreaterThan(0);
+    expect(day, item).toBeLessThan(freeDay[item] / 2);
+  }
+});

@@ -1,0 +1,137 @@
+import { readFileSync } from "node:fs";
+import { expect, expectTypeOf, it } from "vitest";
+import type { z } from "zod";
+import type { Appended } from "../../../src/client/appending.ts";
+import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../../src/client/cluster.ts";
+import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/client/cluster-status.ts";
+import type { ConsumerState } from "../../../src/client/consumer.ts";
+import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
+import type { LogChanged } from "../../../src/client/log.ts";
+import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
+import type { SubscriptionReport, WakeReport } from "../../../src/client/subscription.ts";
+import type { Refusal } from "../../../src/core/log/outcome.ts";
+import { toSeq } from "../../../src/core/log/types.ts";
+import { problemBody } from "../../../src/protocol/http/problem.ts";
+import type { appendOutput } from "../../../src/protocol/records/schemas.ts";
+import type {
+  claimOutput,
+  notificationOutput,
+  subscriptionOutput,
+  subscriptionsOutput,
+} from "../../../src/protocol/subscriptions/output.ts";
+import { refusalProblem } from "../../../src/routing/refusal.ts";
+import type { Region as ServedRegion } from "../../../src/routing/regions.ts";
+import type { configurationOutput } from "../../../src/worker/api/cluster/configuration-output.ts";
+import type { leaderOutput } from "../../../src/worker/api/cluster/leadership.ts";
+import type { membersOutput } from "../../../src/worker/api/cluster/members.ts";
+import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
+import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
+import { memberFacts, type statusOutput } from "../../../src/worker/api/cluster/status.ts";
+import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
+import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
+import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
+
+type Camel<Name> = Name extends `${infer First}_${infer Rest}` ? `${First}${Capitalize<Camel<Rest>>}` : Name;
+
+/** What `camelCased` makes of a type. */
+type CamelCased<T> = T extends readonly (infer Item)[]
+  ? readonly CamelCased<Item>[]
+  : T extends object
+    ? { readonly [Name in keyof T as Camel<Name>]: CamelCased<T[Name]> }
+    : T;
+
+type Told<Schema extends z.ZodType> = CamelCased<z.infer<Schema>>;
+
+it("the client's types are those of the API's schemas", () => {
+  expectTypeOf<LogDescription>().toEqualTypeOf<Told<typeof logOutput>>();
+  expectTypeOf<LogCreated>().toEqualTypeOf<Told<typeof createdOutput>>();
+  expectTypeOf<Appended>().toEqualTypeOf<Told<typeof appendOutput>>();
+  expectTypeOf<LogChanged>().toEqualTypeOf<Omit<Told<typeof changedOutput>, "duplicate">>();
+  expectTypeOf<ConsumerState>().toEqualTypeOf<Told<typeof consumerOutput>>();
+  expectTypeOf<ClusterConfiguration>().toEqualTypeOf<Told<typeof configurationOutput>>();
+  expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
+  expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();
+  expectTypeOf<Leadership>().toEqualTypeOf<Told<typeof leaderOutput>>();
+  expectTypeOf<Purged>().toEqualTypeOf<Told<typeof purgeOutput>>();
+  expectTypeOf<SplitPlanned>().toEqualTypeOf<Told<typeof splitOutput>>();
+  expectTypeOf<Told<typeof subscriptionOutput>>().toExtend<SubscriptionReport>();
+  expectTypeOf<Told<typeof subscriptionsOutput>["subscriptions"][number]>().toExtend<
+    Omit<SubscriptionReport, "streams">
+  >();
+  expectTypeOf<Told<typeof claimOutput>>().toExtend<WakeReport>();
+  expectTypeOf<Told<typeof notificationOutput>>().toExtend<Omit<WakeReport, "token">>();
+  expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
+});
+
+it("the client explains each field of a member in the API's words", () => {
+  const source = readFileSync("src/client/cluster-status.ts", "utf8");
+  const helps = Object.entries(memberFacts).map(([name, { help }]) => [name, help] as const);
+  for (const [name, help] of Object.entries(camelCased<object>(Object.fromEntries(helps))))
+    expect(source).toContain(`/** ${help} */\n  readonly ${name}?:`);
+});
+
+type Reason = Refusal["reason"];
+
+/** The facts of a problem, as the client's type has them. */
+type Facts<Kind> = Omit<Extract<Problem, { readonly kind: Kind }>, "kind" | "status" | "detail">;
+
+/** Of each refusal an example, and the facts that the client tells. */
+const refusals: {
+  readonly [Name in Reason]: readonly [
+    Omit<Extract<Refusal, { readonly reason: Name }>, "reason">,
+    Facts<Name extends "batch-too-large" ? "too-large" : Name>,
+  ];
+} = {
+  "log-not-found": [{}, {}],
+  "log-gone": [{}, {}],
+  "log-exists": [{}, {}],
+  "source-not-found": [{}, {}],
+  "source-gone": [{}, {}],
+  "log-incomplete": [{}, {}],
+  overtaken: [{}, {}],
+  moved: [{ slot: 1 }, {}],
+  "name-taken": [{}, {}],
+  "log-closed": [{ tail: toSeq(1) }, { tail: 1 }],
+  "content-type-mismatch": [{ contentType: "text/plain" }, { contentType: "text/plain" }],
+  "writer-sequence-regression": [{ writerSeq: "b" }, { writerSeq: "b" }],
+  "sequence-mismatch": [
+    { expectedSeq: 1, tail: toSeq(2), fencingToken: null },
+    { expectedSeq: 1, tail: 2, fencingToken: null },
+  ],
+  fenced: [
+    { fencingToken: "a", tail: toSeq(1) },
+    { fencingToken: "a", tail: 1 },
+  ],
+  "stale-producer-epoch": [{ epoch: 3 }, { epoch: 3 }],
+  "producer-sequence-gap": [
+    { expectedSeq: 1, receivedSeq: 2, isNewEpoch: false },
+    { expectedProducerSeq: 1, receivedProducerSeq: 2 },
+  ],
+  "batch-trimmed": [
+    { earliest: toSeq(1), tail: toSeq(2), producerSeq: 3, closed: false },
+    { earliest: 1, tail: 2, producerSeq: 3, closed: false },
+  ],
+  "batch-too-large": [
+    { bytes: 2, bytesMax: 1 },
+    { bytes: 2, bytesMax: 1 },
+  ],
+  "beyond-tail": [{ tail: toSeq(1) }, { tail: 1 }],
+  trimmed: [
+    { earliest: toSeq(1), tail: toSeq(2) },
+    { earliest: 1, tail: 2 },
+  ],
+  "fork-too-deep": [{ depthMax: 64 }, { depthMax: 64 }],
+  "version-mismatch": [{ version: 1 }, { version: 1 }],
+  "lease-held": [{ lease: { holder: "a", until: 1, ms: 1 } }, { holder: "a", until: 1 }],
+};
+
+it.each(Object.entries(refusals))(
+  "the problem %s tells the client these facts",
+  (reason, [refusal, facts]) => {
+    const body = problemBody(refusalProblem({ reason, ...refusal } as Refusal, "orders"));
+    const { kind, status, detail, ...told } = problemIn(body, body.status) ?? {};
+    const name = reason === "batch-too-large" ? "too-large" : reason;
+    expect({ kind, status, detail }).toEqual({ kind: name, status: body.status, detail: body.detail });
+    expect(told).toEqual({ title: body.title, ...facts });
+  },
+);

@@ -1,0 +1,384 @@
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { newestFormat } from "../../../../src/core/raft/format.ts";
+import { toIndex } from "../../../../src/core/raft/types.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
+import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
+import { regionsWithin } from "../../../../src/routing/regions.ts";
+import { withDeliverers } from "../../../dispatcher/deliverers.ts";
+import { namesIn } from "../../../routing/fleet-nodes.ts";
+import { Harness, problem } from "../harness.ts";
+
+let api: Harness;
+beforeEach(() => {
+  api = new Harness();
+});
+
+const refusedAs = (kind: string) => expect(api.bootstrap()).rejects.toMatchObject({ kind });
+
+const of = (name: string) => [...api.nodes.touched].filter(([node]) => node.startsWith(`${name}/`));
+
+describe("bootstrap", () => {
+  test("makes every node a member, in its region", async () => {
+    const regions = ["weur", "weur", "apac-ne", "me", "afr"];
+    api = new Harness({ LOCAL: "on", REGIONS: regions.join() });
+    expect((await api.send("GET", "/v1/logs")).status).toBe(200);
+    expect(of("main")).toEqual(regions.map((region, at) => [`main/${at + 1}`, region]));
+  });
+
+  test("twice changes nothing, and with other regions is refused", async () => {
+    await api.bootstrap();
+    const prepare = vi.spyOn(api.nodes, "prepare");
+    await api.bootstrap();
+    api = api.deployed({ REGIONS: "oc,oc,oc,oc,oc" });
+    await refusedAs("cluster-incomplete");
+    expect(prepare).not.toHaveBeenCalled();
+  });
+
+  test("finds no node lost that another caller set up meanwhile", async () => {
+    await api.bootstrap();
+    const status = api.nodes.status.bind(api.nodes);
+    const late = vi.spyOn(api.nodes, "status").mockImplementation(status);
+    late.mockResolvedValueOnce(null);
+    await api.bootstrap();
+    expect(late).toHaveBeenCalledTimes(4);
+  });
+
+  test("prepares no node again, because that node may have voted and lost its storage meanwhile", async () => {
+    const start = api.nodes.start.bind(api.nodes);
+    const some = vi.spyOn(api.nodes, "start").mockImplementation(async (to) => to.id === 3 || start(to));
+    await api.bootstrap();
+    some.mockRestore();
+    const prepare = vi.spyOn(api.nodes, "prepare");
+    await api.bootstrap();
+    expect(prepare).not.toHaveBeenCalled();
+    expect((await api.send("GET", "/v1/cluster")).json.members[2]).toMatchObject({ state: "started" });
+  });
+
+  test("of a cluster that runs sets no lost node up again", async () => {
+    await api.bootstrap();
+    api.nodes.loseStorage("main/2");
+    await refusedAs("node-lost");
+    expect((await api.send("GET", "/v1/cluster")).json.members[1]).toMatchObject({ state: "absent" });
+  });
+});
+
+describe("the variable CLUSTER", () => {
+  test("names another cluster at once, also in an isolate that knows the groups and logs of the old one", async () => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    const names = [...namesIn(0), ...namesIn(3)];
+    for (const name of names) await api.send("PUT", `/v1/logs/${name}`);
+    api.nodes.touched.clear();
+    const after = api.deployed({ CLUSTER: "main2", GROUPS: "1" });
+    expect(await after.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
+    for (const name of names) expect((await after.send("PUT", `/v1/logs/${name}`)).status).toBe(201);
+    expect((await after.send("GET", "/v1/cluster")).json.name).toBe("main2");
+    expect([...api.nodes.touched.keys()]).toEqual(["main2/1", "main2/2", "main2/3"]);
+    expect((await api.send("GET", "/v1/logs")).json.logs).toHaveLength(names.length);
+  });
+
+  test("names the cluster that no purge erases, and neither one of its groups", async () => {
+    const purge = (name: string) => api.sendJson("POST", "/v1/cluster/purge", { name });
+    expect(await purge("main")).toMatchObject(problem(409, "cluster-in-use"));
+    expect(await purge("main~8")).toMatchObject(problem(400, "invalid-body"));
+    expect(await purge("old")).toMatchObject(problem(503, "cluster-incomplete"));
+    expect(api.nodes.touched.size).toBe(0);
+  });
+
+  test.each(["main~8", "main/1", "_one", "One", "-one", "x".repeat(64)])("can't be %s", async (CLUSTER) => {
+    expect(await api.deployed({ CLUSTER }).send("GET", "/v1/logs")).toMatchObject(
+      problem(500, "misconfigured"),
+    );
+    expect(api.nodes.touched.size).toBe(0);
+  });
+});
+
+describe("the cluster", () => {
+  test("is made on first use", async () => {
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
+    expect(of("main")).toEqual([
+      ["main/1", "wnam"],
+      ["main/2", "enam"],
+      ["main/3", "weur"],
+    ]);
+    expect((await api.send("GET", "/v1/cluster")).status).toBe(200);
+  });
+
+  test("half made is made whole", async () => {
+    api.nodes.down.add("main/3");
+    const half = await api.send("PUT", "/v1/logs/a?timeout_ms=500");
+    expect(half.status).toBe(503);
+    api.nodes.down.clear();
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
+  });
+
+  test("serves on with a node that lost its storage, and does not set it up again", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    api.nodes.loseStorage("main/3");
+    const place = { latitude: "50", longitude: "4" };
+    expect(await api.send("GET", "/v1/logs/a", { cf: place })).toMatchObject({ status: 200 });
+    // Not what its leader still believes of its log.
+    expect((await api.send("GET", "/v1/cluster")).json.members[2]).toEqual({
+      ...{ id: 3, region: expect.any(String), part: "voter", state: "absent" },
+    });
+  });
+
+  test.each(["", "mars", "oc,oc", "oc,oc,oc,oc,oc,oc,oc,oc,oc"])(
+    "is not made of the regions %j",
+    async (REGIONS) => {
+      api = new Harness({ LOCAL: "on", REGIONS });
+      expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(500, "misconfigured"));
+    },
+  );
+});
+
+describe("a group whose nodes have all lost their storage", () => {
+  const wipe = (group: string): void => {
+    for (const id of [1, 2, 3]) api.nodes.loseStorage(`${group}/${id}`);
+  };
+
+  test.each([
+    ["main", "0"],
+    ["main~8", "8"],
+  ])("is not set up again: %s", async (group, id) => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    await api.send("GET", "/v1/logs");
+    wipe(group);
+    for (const isolate of [api, api.sibling()])
+      expect(await isolate.send("GET", "/v1/logs")).toMatchObject(problem(503, "no-leader"));
+    await refusedAs("node-lost");
+    expect((await api.sibling().send("GET", `/v1/cluster?group=${id}`)).json.storage_lost).toBe(true);
+  });
+
+  test.each(["main", "main~8"])(
+    "leaves the other group in service, also after that has replaced a lost node: %s",
+    async (lost) => {
+      api = new Harness({ LOCAL: "on", GROUPS: "2" });
+      const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
+      await api.bootstrap();
+      await api.send("PUT", `/v1/logs/${name}`);
+      await api.sendJson("POST", `/v1/cluster/members?group=${id}`, { remove: [1] });
+      api.nodes.loseStorage(`${other}/1`);
+      wipe(lost);
+      expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
+    },
+  );
+
+  test("is not a group that the bootstrap has not come to", async () => {
+    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+    api.nodes.down.add("main~8/3");
+    await refusedAs("cluster-incomplete");
+    api.nodes.down.clear();
+    const { groups } = (await api.send("GET", "/v1/cluster")).json;
+    expect(groups[1].members).toMatchObject(Array(3).fill({ state: "absent" }));
+    expect(groups[1]).not.toHaveProperty("storage_lost");
+  });
+
+  test("is not a group that has lost one node before the start", async () => {
+    const start = vi.spyOn(api.nodes, "start").mockRejectedValue(new TransportError("lost"));
+    await refusedAs("cluster-incomplete");
+    start.mockRestore();
+    api.nodes.loseStorage("main/3");
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
+  });
+
+  test("is not set up again, and not called new, while its witness is silent", async () => {
+    await api.bootstrap();
+    wipe("main");
+    api.nodes.down.add("main/0");
+    expect(await api.send("PUT", "/v1/logs/a")).toMatchObject(problem(503, "no-leader"));
+    await refusedAs("cluster-incomplete");
+    expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject({ status: 200, json: { leader: null } });
+  });
+
+  test.each(
+    Object.values(regionsWithin).flatMap(([a, b]) => [
+      [a, b],
+      [b, a],
+    ]),
+  )("has its witness outside of %s, in the same jurisdiction", async (REGIONS, region) => {
+    api = new Harness({ LOCAL: "on", REGIONS });
+    const witness = vi.spyOn(api.nodes, "witness");
+    await api.bootstrap();
+    expect(witness.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
+  });
+
+  test("is not set up again after its witness was lost, if the members have changed since", async () => {
+    await api.bootstrap();
+    api.nodes.witnessed.clear();
+    await api.sendJson("POST", "/v1/cluster/members", { remove: [3] });
+    wipe("main");
+    await refusedAs("node-lost");
+  });
+
+  test("has a witness before any node starts", async () => {
+    const start = vi.spyOn(api.nodes, "start");
+    vi.spyOn(api.nodes, "witness")
+      .mockResolvedValueOnce(null)
+      .mockRejectedValueOnce(new TransportError("lost"));
+    await refusedAs("cluster-incomplete");
+    expect(start).not.toHaveBeenCalled();
+    expect((await api.send("GET", "/v1/logs")).status).toBe(200);
+  });
+
+  test("is not one that another caller has set up during the look at its status", async () => {
+    await api.bootstrap();
+    vi.spyOn(api.nodes, "status")
+      .mockResolvedValueOnce(null)
+      .mockResolvedValueOnce(null)
+      .mockResolvedValueOnce(null);
+    expect(await api.send("GET", "/v1/cluster")).toMatchObject({ status: 200, json: { leader: 1 } });
+  });
+});
+
+describe("the status of a cluster", () => {
+  const member = (id: number, region: string) => ({ id, region, part: "voter", match_index: 1, lag: 0 });
+
+  test("names the subscriptions that have stopped, fail, or wait for long, each once", async () => {
+    const { harness, deliverers } = withDeliverers({ LOCAL: "on" });
+    await harness.send("PUT", "/v1/logs/a");
+    deliverers.delays = JSON.stringify({
+      waiting: { count: 2, longest: { late: 1, fresh: Date.now() } },
+      failing: { count: 3, longest: { broken: 2, mailer: 3, billing: 4 } },
+      stopped: { count: 2, longest: { mailer: 3, billing: 4 } },
+    });
+    const { json } = await harness.send("GET", "/v1/cluster");
+    expect(json.unhealthy_subscriptions).toMatchObject([
+      { id: "mailer", state: "stopped" },
+      { id: "billing", state: "stopped" },
+      { id: "broken", state: "failing" },
+      { id: "late", state: "waiting" },
+    ]);
+  });
+
+  test("is that of its members, as they and their leader say", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    api.nodes.leaders.set("main", 2);
+    api.nodes.down.add("main/3");
+    const { status, json } = await api.send("GET", "/v1/cluster");
+    expect(status).toBe(200);
+    const counters = { alarms: 1, calls: 2, rows: 3 };
+    const awake = { corrupt_entries: 0, format: newestFormat, asleep: false, counters };
+    const load = { requests: 1, waiting_readers: 2, queued_bytes: 3, uncommitted_bytes: 4 };
+    const indexes = { commit_index: 1, last_index: 1, last_term: 1, snapshot_index: 0 };
+    const started = { state: "started", term: 1, clock: api.nodes.clock, ...indexes, ...awake, ...load };
+    const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
+    expect(json).toEqual({
+      ...{ name: "main", leader: 2, term: 1, commit_index: 1, asleep: false },
+      ...{
+        storage_full: false,
+        unhealthy_subscriptions: null,
+        follows_writers: true,
+        last_transfer: { to: 2, cause: "request", at: api.nodes.clock },
+      },
+      configuration: {
+        ...{ index: 0, state: "stable", fault_tolerance: 1 },
+        ...{ voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
+      },
+      members: [
+        { ...member(1, "wnam"), ...started, role: "follower", ...follows },
+        { ...member(2, "enam"), ...started, role: "leader", silent_ms: null, mode: null, append_share: 1 },
+        { ...member(3, "weur"), state: "unreachable", error: "down", ...follows },
+      ],
+    });
+  });
+
+  test("has no lag for a member whose log the leader does not know", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    const status = api.nodes.status.bind(api.nodes);
+    api.nodes.status = async (address) => {
+      const told = await status(address);
+      const unknown = { matchIndex: toIndex(0), lag: 1, mode: "probe" } as const;
+      return (
+        told && { ...told, peers: told.peers.map((peer) => (peer.id === 3 ? { ...peer, ...unknown } : peer)) }
+      );
+    };
+    const { json } = await api.send("GET", "/v1/cluster");
+    expect(json.members.map(({ lag }: { lag?: number }) => lag)).toEqual([0, 0, undefined]);
+  });
+
+  test("wakes a follower if the leader has died in the cluster's sleep, and only then", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    api.nodes.leaders.set("main", 1);
+    api.nodes.asleep.add("main/1").add("main/2").add("main/3");
+    const woken = async (path: string) => {
+      api.nodes.asked.length = 0;
+      await api.send("GET", path);
+      return api.nodes.asked.filter(({ request }) => request.kind === "read-index").map(({ node }) => node);
+    };
+    expect(await woken("/v1/cluster")).toEqual([]);
+    api.nodes.down.add("main/1");
+    expect(await woken("/v1/cluster")).toEqual([2]);
+    expect(await woken("/metrics")).toEqual([2]);
+    api.nodes.down.add("main/3");
+    expect(await woken("/v1/cluster")).toEqual([]);
+  });
+
+  test("is asleep once all that answer sleep", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    const asleep = async () => (await api.send("GET", "/v1/cluster")).json.asleep;
+    api.nodes.asleep.add("main/1").add("main/2");
+    expect(await asleep()).toBe(false);
+    api.nodes.asleep.add("main/3");
+    expect(await asleep()).toBe(true);
+    api.nodes.down.add("main/3");
+    expect(await asleep()).toBe(true);
+  });
+});
+
+describe("leadership", () => {
+  const move = (body: string) =>
+    api.send("POST", "/v1/cluster/leader", { body, headers: { "Content-Type": "application/json" } });
+
+  test("goes to the member that is asked for, and appends follow it", async () => {
+    await api.bootstrap();
+    expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3, term: 1 } });
+    expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(3);
+  });
+
+  test("stays where the member can't take it", async () => {
+    await api.bootstrap();
+    api.nodes.down.add("main/2");
+    expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
+    expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(1);
+  });
+
+  test.each([
+    ["", "invalid-body"],
+    ["{", "invalid-body"],
+    ['{"node":0}', "invalid-body"],
+    ['{"node":"2"}', "invalid-body"],
+  ])("refuses the body %j", async (body, type) => {
+    await api.bootstrap();
+    expect(await move(body)).toMatchObject(problem(400, type));
+  });
+
+  test("is not held up by a third member that hangs", async () => {
+    await api.bootstrap();
+    api.nodes.hanging.add("main/2");
+    expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3 } });
+  });
+
+  test("is asked for a few times only, each time when the leader has given the last one up", async () => {
+    await api.bootstrap();
+    api.nodes.asked.length = 0;
+    api.nodes.refusesTransfers = true;
+    expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
+    expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
+    expect(api.now).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
+  });
+
+  test("says at every place what is wrong with a body", async () => {
+    const errors = [
+      { in: "body", name: "node", message: expect.stringMatching(/number/) },
+      { in: "body", name: "", message: expect.stringMatching(/"x"/) },
+    ];
+    expect(await move('{"node":"2","x":1}')).toMatchObject(problem(400, "invalid-body", { errors }));
+  });
+
+  test("goes to no stranger", async () => {
+    await api.bootstrap();
+    expect(await move('{"node":4}')).toMatchObject(problem(404, "node-not-found"));
+  });
+});

@@ -1,0 +1,171 @@
+import { Hono } from "hono";
+import type { Command } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import type { Env } from "../../../src/protocol/platform/env.ts";
+import type { Answer } from "../../../src/protocol/transport/requests.ts";
+import { bootstrap } from "../../../src/routing/bootstrap.ts";
+import { ownCluster } from "../../../src/routing/cluster.ts";
+import { createApi } from "../../../src/routing/visit.ts";
+import type { AppEnv } from "../../../src/worker/http/app-env.ts";
+import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
+import { expectDocumented } from "./documented-problems.ts";
+import { FakeNodes } from "./fake-nodes.ts";
+
+/** What a test sets of the environment. */
+export type Vars = Partial<Omit<Env, "NODES">>;
+
+/** The binding of objects that can't be reached. */
+export const unreachable = {
+  idFromName: (name: string) => name,
+  get: () => ({ fetch: () => Promise.reject(new Error("no object")) }),
+} as unknown as DurableObjectNamespace;
+
+/** A request, and where it entered the platform. */
+type Init = Omit<RequestInit, "cf"> & { readonly cf?: unknown };
+
+/** An answer, its body read. */
+export interface Answered {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly text: string;
+  /** The body as JSON; undefined where it is none. */
+  // biome-ignore lint/suspicious/noExplicitAny: tests look into whatever came back
+  readonly json: any;
+}
+
+/** The API over fake nodes; its clock moves only when the API sleeps. */
+export class Harness {
+  readonly nodes = new FakeNodes();
+  readonly slept: number[] = [];
+  now = 0;
+  /** The runtime's context of each request. */
+  execution: ExecutionContext | undefined;
+  /** Where the API is reached. */
+  #root = "http://timberline.localhost";
+  #prefix = "";
+  readonly #vars: Vars;
+  #app: Pick<Hono<AppEnv>, "fetch" | "request" | "routes">;
+
+  constructor(vars: Vars = { LOCAL: "on" }) {
+    this.#vars = vars;
+    const api = createApi({
+      nodes: () => this.nodes,
+      now: () => this.now,
+      random: () => 0.5,
+      sleep: async (ms) => {
+        this.slept.push(ms);
+        this.now += ms;
+      },
+    });
+    this.#app = createWholeApp(api);
+  }
+
+  /** What the router has, middleware included. */
+  get routes(): readonly { readonly method: string; readonly path: string }[] {
+    return this.#app.routes;
+  }
+
+  /** Another isolate: it sees the same nodes and remembers nothing. */
+  sibling(): Harness {
+    const other = new Harness(this.#vars);
+    return Object.assign(other, { nodes: this.nodes });
+  }
+
+  /** The same isolate after a deployment has changed these variables. */
+  deployed(vars: Vars): Harness {
+    const other = Object.assign(new Harness({ ...this.#vars, ...vars }), { nodes: this.nodes });
+    other.#app = this.#app;
+    other.execution = this.execution;
+    return other;
+  }
+
+  /** Sets the nodes up, as the first request for logs does. This isolate learns nothing of them. */
+  bootstrap(): Promise<void> {
+    return bootstrap(this.nodes, ownCluster(this.#vars as Env), 10_000);
+  }
+
+  /** The same as a part of another app, below `prefix`. */
+  within(prefix: string, options: TimberlineOptions<Vars> = {}): Harness {
+    const other = this.sibling();
+    other.#prefix = prefix;
+    other.#app = new Hono<AppEnv>().route(prefix, mounted(other.#app, options));
+    return other;
+  }
+
+  /** The same, reached elsewhere. */
+  at(root: string): Harness {
+    const other = this.sibling();
+    other.#root = root;
+    return other;
+  }
+
+  /** Throws if the answer has no `Cache-Control`, because Cloudflare's cache would then keep it for hours. */
+  async request(method: string, path: string, init: Init = {}): Promise<Response> {
+    const { cf, ...rest } = init;
+    const request = new Request(`${this.#root}${path}`, { method, ...rest });
+    if (cf !== undefined) Object.defineProperty(request, "cf", { value: cf });
+    const env = { DELIVERERS: unreachable, ...this.#vars };
+    const response = await this.#app.request(request, undefined, env, this.execution);
+    const isOwn = response.status !== 101 && path.startsWith(this.#prefix);
+    if (isOwn && !response.headers.has("Cache-Control"))
+      throw new Error(`the answer to ${method} ${path} has no Cache-Control`);
+    return response;
+  }
+
+  async send(method: string, path: string, init: Init = {}): Promise<Answered> {
+    const response = await this.request(method, path, init);
+    const text = await response.text();
+    const isJson = /json$/.test(response.headers.get("Content-Type") ?? "");
+    const json = isJson && !text.startsWith("\n") && text !== "" ? parsed(text) : undefined;
+    await expectDocumented(method, path, Object(json).type);
+    return { status: response.status, headers: response.headers, text, json };
+  }
+
+  append(log: string, body: BodyInit, headers: Record<string, string> = {}, query = ""): Promise<Answered> {
+    const init = { body, headers: { "Content-Type": "application/json", ...headers }, duplex: "half" };
+    return this.send("POST", `/v1/logs/${encodeURIComponent(log)}/records${query}`, init as RequestInit);
+  }
+
+  appendRecords(log: string, ...records: readonly unknown[]): Promise<Answered> {
+    return this.append(log, JSON.stringify({ records }));
+  }
+
+  /** What only another face asks for, at the leader of `main`. */
+  async command(command: Command): Promise<Answer> {
+    const options = { timeoutMs: 1_000, mayHandOn: true, knownIndex: toIndex(0) };
+    const node = { cluster: "main", id: this.nodes.leaders.get("main") ?? 1, region: "wnam" };
+    return (await this.nodes.ask(node, { kind: "command", command }, options)).answer;
+  }
+
+  /** A request with a JSON body. */
+  sendJson(method: string, path: string, value: unknown, headers: Record<string, string> = {}) {
+    const init = { body: JSON.stringify(value), headers: { "Content-Type": "application/json", ...headers } };
+    return this.send(method, path, init);
+  }
+
+  read(log: string, query = "", accept = "application/json"): Promise<Answered> {
+    return this.send("GET", `/v1/logs/${encodeURIComponent(log)}/records${query}`, {
+      headers: { Accept: accept },
+    });
+  }
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** A harness with one empty log. */
+export async function withLog(log = "a"): Promise<Harness> {
+  const harness = new Harness();
+  await harness.send("PUT", `/v1/logs/${encodeURIComponent(log)}`);
+  return harness;
+}
+
+/** The shape of a problem, for `toMatchObject`. */
+export function problem(status: number, name: string, members: Record<string, unknown> = {}) {
+  return { status, json: { type: `/problems/${name}`, status, ...members } };
+}
