@@ -10,7 +10,7 @@ export { type TimberlineOptions, timberline } from "./worker/timberline.ts";
 export {
   default,
   TimberlineCache,
-  TimberlineDeliverer,
+  TimberlineDispatcher,
   TimberlineNode,
   TimberlineService,
 } from "./worker.ts";

@@ -1,7 +1,7 @@
 import type { Env } from "./protocol/platform/env.ts";
 import { wholeApp } from "./worker/timberline.ts";
 
-export { TimberlineDeliverer } from "./dispatcher/deliverer.ts";
+export { TimberlineDispatcher } from "./dispatcher/dispatcher.ts";
 export { TimberlineNode } from "./node/timberline-node.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { TimberlineService } from "./worker/service.ts";

@@ -9,7 +9,7 @@ export type ChangedLogs = ReadonlySet<string> | "all";
 /** The most changed streams that are remembered. With more, `news` becomes "all". */
 const newsMax = 1_000;
 
-/** One subscription in the memory of the deliverer. Everything but `stored` can be lost without harm. */
+/** One subscription in the memory of the dispatcher. Everything but `stored` can be lost without harm. */
 export class KnownSubscription {
   /** The host of its webhook; null: it has none. */
   readonly host: string | null;

@@ -8,7 +8,7 @@ import {
   refusalReply,
   responseOf,
 } from "../protocol/subscriptions/operation.ts";
-import { delivererPaths } from "../protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { costMs, Pace } from "../protocol/transport/pace.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backing, Store } from "../routing/subscription-store.ts";
@@ -97,18 +97,18 @@ export class Subscriptions {
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
   async serve(request: Request): Promise<Response> {
     switch (new URL(request.url).pathname) {
-      case delivererPaths.news:
+      case dispatcherPaths.news:
         this.tell(await request.json<readonly string[] | null>());
         return new Response(null, { status: 204 });
-      case delivererPaths.operation:
+      case dispatcherPaths.operation:
         return this.operate(await request.json<PaidOperation>()).then(responseOf, responseOfProblem);
-      case delivererPaths.clock:
+      case dispatcherPaths.clock:
         return Response.json(this.#around.now());
-      case delivererPaths.keys:
+      case dispatcherPaths.keys:
         return Response.json(await this.#keys.ofCallers());
-      case delivererPaths.delays:
+      case dispatcherPaths.delays:
         return new Response(this.#registry.delays);
-      case delivererPaths.owners:
+      case dispatcherPaths.owners:
         return new Response(this.#registry.owners);
       default:
         return new Response(null, { status: 404 });
@@ -249,7 +249,7 @@ function stepCostMs(known: KnownSubscription | null): number {
 
 /**
  * One change counts as newer than another only if its request began more than this much later, ms. The Worker does not know the
- * deliverer's clock more exactly.
+ * dispatcher's clock more exactly.
  */
 const slackMs = 1_000;
 
@@ -263,8 +263,8 @@ const rememberedMs = 120_000;
 const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } as const;
 
 /**
- * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the deliverer,
- * while its client sends it again and goes on. It can also hang between the deliverer and the nodes: then the next change waits
+ * Keeps a late change of a subscription from undoing a newer one (decision 19). A request can hang on its way to the dispatcher,
+ * while its client sends it again and goes on. It can also hang between the dispatcher and the nodes: then the next change waits
  * for that request. Links and unlinks are remembered by subscription, not by stream, because one link can name thousands. So a
  * late link or unlink may be refused because of another stream. That is safe: nothing is written, and the client can send it
  * again.

@@ -31,8 +31,8 @@ export interface Host {
   /** Adds a new node to the bootstrap record of this node's group (decision 3). Nothing waits for that, and it may get lost. */
   updateBootstrapRecord(id: NodeId): void;
   /**
-   * Tells the deliverer of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
-   * called once: true if the deliverer will certainly look at them, false if that is not known.
+   * Tells the dispatcher of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
+   * called once: true if the dispatcher will certainly look at them, false if that is not known.
    */
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void;
   /** Calls `done` once all that has been written so far is durable. */

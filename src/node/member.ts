@@ -415,7 +415,7 @@ export class Member {
     const maySleep = this.raft.maySleep(this.now());
     if (maySleep) this.#doChores(true);
     this.#notifier.review();
-    // If this node dies while it notifies the deliverer, the other nodes must be awake to do that instead.
+    // If this node dies while it notifies the dispatcher, the other nodes must be awake to do that instead.
     this.#isKeptAwake = maySleep && (this.#notifier.isBusy || this.#isAtWork() || !this.#compaction.isDone);
     this.raft.replicate(this.now(), maySleep && !this.#isKeptAwake);
     this.#take(null);

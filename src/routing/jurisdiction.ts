@@ -37,9 +37,9 @@ export function assertWithin(
   );
 }
 
-/** The nodes and the deliverers in the jurisdiction. They throw the problem `misconfigured`. */
+/** The nodes and the dispatchers in the jurisdiction. They throw the problem `misconfigured`. */
 export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inside(env.NODES, env);
-export const deliverersOf = (env: Env): DurableObjectNamespace => inside(env.DELIVERERS, env);
+export const dispatchersOf = (env: Env): DurableObjectNamespace => inside(env.DISPATCHERS, env);
 
 function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);

@@ -1,10 +1,10 @@
 import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../core/log/slot.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
-import { eraseDispatcher } from "../protocol/transport/deliverer.ts";
+import { eraseDispatcher } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Cluster, clusterOf, NODES_MAX, witnessOf } from "./cluster.ts";
-import { deliverersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
+import { dispatchersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
@@ -22,8 +22,8 @@ export interface Purged {
  */
 export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged> {
   const { env } = call;
-  // The deliverer refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
-  await eraseDispatcher(deliverersOf(env), cluster);
+  // The dispatcher refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
+  await eraseDispatcher(dispatchersOf(env), cluster);
   const erased = await new Eraser(call, cluster).eraseAll();
   // Only now no leader writes volumes any more.
   const volumes = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;

@@ -5,7 +5,7 @@ import * as worker from "./worker.ts";
 export * from "./worker.ts";
 export const TimberlineCache = strictCache(worker.TimberlineCache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
-export const TimberlineDeliverer = strictObject(worker.TimberlineDeliverer);
+export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
 
 /** With `{ plan: "free" }` you see whether your project fits the free plan. */
 export default strictWorker(worker.default, { plan: "paid" });

@@ -13,7 +13,7 @@ import type { WriterPlan } from "./world/plan.ts";
 import { FOLLOWER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
-/** The pause between two looks at the cursors, ms. Without it, the looks delay the deliverer on a busy machine until leases end. */
+/** The pause between two looks at the cursors, ms. Without it, the looks delay the dispatcher on a busy machine until leases end. */
 const cursorsPollMs = 250;
 
 /**

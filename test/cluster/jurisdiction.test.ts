@@ -68,7 +68,7 @@ describe("a Worker with a jurisdiction", () => {
     return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
   }
 
-  test("makes all nodes and deliverers there, also for a split and a new member", async () => {
+  test("makes all nodes and dispatchers there, also for a split and a new member", async () => {
     const receiver = await new Receiver().start();
     onTestFinished(() => receiver.stop());
     const webhook = { type: "webhook", pattern: secret, webhook: { url: receiver.url } };
@@ -87,7 +87,7 @@ describe("a Worker with a jurisdiction", () => {
       );
     await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);
 
-    const made = ["deliverer main", "node main~4/1", "node main~8/4"];
+    const made = ["dispatcher main", "node main~4/1", "node main~8/4"];
     await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
     expect(namesIn("")).toEqual(["node main/0", "node main/1", "node main/2", "node main/3"]);
     expect(placesOfSecret()).toEqual(["eu"]);

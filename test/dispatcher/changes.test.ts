@@ -26,7 +26,7 @@ async function hanging(change: Change, others: readonly Change[]): Promise<Chang
 
 describe.each([
   ["", false],
-  [", also at a deliverer that has lost its memory", true],
+  [", also at a dispatcher that has lost its memory", true],
 ])("a change of a subscription that arrives late is refused%s:", (_, isEvicted) => {
   it.each<[string, Change, readonly Change[]]>([
     ["a deletion after a new creation", remove, [remove, put]],

@@ -24,7 +24,7 @@ const pull = { type: "pull-wake", pattern: "events/*", wake_stream: wakeStream }
 let api: Harness;
 let nodes: FakeNodes;
 let stage: Stage<Backing>;
-/** The deliverer's pauses between two attempts end with this promise. */
+/** The dispatcher's pauses between two attempts end with this promise. */
 let pause: Promise<void>;
 
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 import { sign } from "hono/jwt";
 import { afterEach, expect, it, vi } from "vitest";
 import { Pace } from "../../src/protocol/transport/pace.ts";
-import { withDeliverers } from "./deliverers.ts";
+import { withDispatchers } from "./dispatchers.ts";
 
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "a secret of a good length, for tests" };
 const tenantToken = await sign({ actions: ["admin", "append"], prefix: "a/" }, vars.JWT_SECRET, "HS256");
@@ -13,7 +13,7 @@ afterEach(() => {
 
 /** A subscription with work, which `creator` has made and the tenant `a/` has claimed. */
 async function claimed(creator: string) {
-  const { harness } = withDeliverers(vars);
+  const { harness } = withDispatchers(vars);
   const send = (method: string, path: string, body: unknown, token: string) =>
     harness.sendJson(method, `/v1/stream/${path}`, body, { Authorization: `Bearer ${token}` });
   await send(
@@ -25,7 +25,7 @@ async function claimed(creator: string) {
   await send("PUT", "a/events/1", [1], "admin");
   const { json } = await send("POST", `${SUBSCRIPTION}/claim`, { worker: "w" }, tenantToken);
   const charge = vi.spyOn(Pace.prototype, "charge");
-  /** The status of a request, and the accounts that it is charged to beside the owner's. The Worker and the deliverer each have their own. */
+  /** The status of a request, and the accounts that it is charged to beside the owner's. The Worker and the dispatcher each have their own. */
   const paid = async (action: string, body: unknown, token: string) => {
     charge.mockClear();
     const { status } = await send("POST", `${SUBSCRIPTION}/${action}`, body, token);

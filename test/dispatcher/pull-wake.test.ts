@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { formatOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { OperationReply } from "../../src/protocol/subscriptions/operation.ts";
-import { delivererPaths } from "../../src/protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
 import { Stage } from "./stage.ts";
 
 const WAKE = "wake/pool";
@@ -70,7 +70,7 @@ describe("a wake event", () => {
   it("is noted for the metrics while no worker claims it, also if the object is lost", async () => {
     const waiting = async () => {
       const answer = await stage.subscriptions.serve(
-        new Request(`https://deliverer${delivererPaths.delays}`),
+        new Request(`https://dispatcher${dispatcherPaths.delays}`),
       );
       return JSON.parse(await answer.text()).waiting;
     };

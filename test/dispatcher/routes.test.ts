@@ -1,16 +1,16 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, it } from "vitest";
-import { delivererPaths } from "../../src/protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
 import type { Answered, Vars } from "../worker/api/harness.ts";
 import { expectDocumented } from "../worker/streams/documented.ts";
-import { withDeliverers } from "./deliverers.ts";
+import { withDispatchers } from "./dispatchers.ts";
 
 const hook = { type: "webhook", pattern: "events/*", webhook: { url: "https://worker.example/hooks" } };
 const pull = { type: "pull-wake", pattern: "events/*", wake_stream: "wake/pool" };
 
-/** The API with its deliverers. */
+/** The API with its dispatchers. */
 function served(vars: Vars = { LOCAL: "on" }) {
-  const { harness, deliverers } = withDeliverers(vars);
+  const { harness, dispatchers } = withDispatchers(vars);
   const send = async (method: string, path: string, body?: unknown, token?: string): Promise<Answered> => {
     const headers = token === undefined ? {} : { Authorization: `Bearer ${token}` };
     const init = body === undefined ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) };
@@ -19,7 +19,7 @@ function served(vars: Vars = { LOCAL: "on" }) {
     await expectDocumented(method, url, answer);
     return answer;
   };
-  return { harness, deliverers, send };
+  return { harness, dispatchers, send };
 }
 
 /** The same with a subscription `worked`, and a worker that has claimed its wake. */
@@ -57,15 +57,15 @@ describe("the control routes", () => {
   it.each(["/clock", "/operation"])(
     "delete no newer subscription if their call to %s hangs",
     async (path) => {
-      const { send, harness, deliverers } = served();
+      const { send, harness, dispatchers } = served();
       await send("PUT", "subscriptions/sub", hook);
       const until = async () => {
         harness.now += 60_000;
-        deliverers.aheadMs += 60_000;
+        dispatchers.aheadMs += 60_000;
         expect((await send("DELETE", "subscriptions/sub")).status).toBe(204);
         expect((await send("PUT", "subscriptions/sub", hook)).status).toBe(201);
       };
-      deliverers.hold = { path, until };
+      dispatchers.hold = { path, until };
       expect(await send("DELETE", "subscriptions/sub")).toMatchObject(refusal(409, "OVERTAKEN"));
       expect((await send("GET", "subscriptions/sub")).status).toBe(200);
     },
@@ -114,7 +114,7 @@ describe("the control routes", () => {
   });
 
   it("let strangers ask for keys, and send forged tokens, without waking a node", async () => {
-    const { harness: all, deliverers: objects, send: ask } = served();
+    const { harness: all, dispatchers: objects, send: ask } = served();
     await ask("PUT", "subscriptions/pulled", pull);
     const asked = all.nodes.asked.length;
     for (let i = 0; i < 5; i += 1) {
@@ -186,7 +186,7 @@ describe("the control routes", () => {
 });
 
 describe("a wrong request", () => {
-  const { send, deliverers, harness } = served();
+  const { send, dispatchers, harness } = served();
 
   it.each([
     ["no type", { ...hook, type: undefined }],
@@ -246,7 +246,7 @@ describe("a wrong request", () => {
   });
 
   it("tells its object whether it lists the processed streams", async () => {
-    const { send: ask, deliverers: objects, token } = await claimed();
+    const { send: ask, dispatchers: objects, token } = await claimed();
     const operations = objects.operations;
     const ref = { wake_id: "w", generation: 1 };
     for (const body of [
@@ -265,7 +265,7 @@ describe("a wrong request", () => {
   });
 
   it("of a stranger to a worker's route gets one answer, whatever exists, and its body is not looked at", async () => {
-    const { harness: all, deliverers: objects, ref, token } = await claimed();
+    const { harness: all, dispatchers: objects, ref, token } = await claimed();
     await all.send("PUT", "/v1/stream/__ds/subscriptions/hook", { body: JSON.stringify(hook) });
     const operations = objects.operations.length;
     const answers = new Set<string>();
@@ -295,23 +295,23 @@ describe("a wrong request", () => {
   });
 
   it("has written nothing, and reached no object", () => {
-    expect(deliverers.touched.size).toBe(0);
+    expect(dispatchers.touched.size).toBe(0);
     expect(harness.nodes.asked.filter(({ request }) => request.kind === "command")).toEqual([]);
   });
 });
 
 describe("an object that can't be reached", () => {
   it("is sent no change if it does not tell its time, and the answer says that nothing happened", async () => {
-    const { send, deliverers } = served();
-    deliverers.isDown = true;
+    const { send, dispatchers } = served();
+    dispatchers.isDown = true;
     expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "UNAVAILABLE"));
-    expect(deliverers.operations).toEqual([]);
+    expect(dispatchers.operations).toEqual([]);
   });
 
   it("leaves the outcome unknown once the change was sent", async () => {
-    const { send, deliverers } = served();
+    const { send, dispatchers } = served();
     const until = () => Promise.reject(new Error("the connection was lost"));
-    deliverers.hold = { path: delivererPaths.operation, until };
+    dispatchers.hold = { path: dispatcherPaths.operation, until };
     expect(await send("PUT", "subscriptions/x", pull)).toMatchObject(refusal(503, "OUTCOME_UNKNOWN"));
   });
 
@@ -455,7 +455,7 @@ describe("authorization", () => {
   });
 
   it("without a secret every request is refused, also those of workers and for keys", async () => {
-    const { send: ask, deliverers } = served({});
+    const { send: ask, dispatchers } = served({});
     for (const [method, path] of [
       ["GET", "jwks.json"],
       ["POST", "subscriptions/s/ack"],
@@ -463,7 +463,7 @@ describe("authorization", () => {
       expect(await ask(method, path, method === "POST" ? {} : undefined)).toMatchObject(
         refusal(500, "MISCONFIGURED"),
       );
-    expect(deliverers.touched.size).toBe(0);
+    expect(dispatchers.touched.size).toBe(0);
   });
 
   it("only local clusters may call plain http on this machine", async () => {

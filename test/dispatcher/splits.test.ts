@@ -37,14 +37,14 @@ beforeEach(async () => {
   for (const path of [wakeStream, low, high]) await stage.create(path);
 });
 
-/** Appends as a Worker does, so that the deliverer learns nothing of the groups. */
+/** Appends as a Worker does, so that the dispatcher learns nothing of the groups. */
 async function append(path: string): Promise<void> {
   const backing = newBacking();
   await backing.command(createCommand(path));
   await backing.command(appendTo(path));
 }
 
-/** Brings the reports of all living leaders to the deliverer, and lets it work, until no more come. */
+/** Brings the reports of all living leaders to the dispatcher, and lets it work, until no more come. */
 async function report(): Promise<void> {
   for (;;) {
     nodes.fleet.pass(50);
@@ -70,7 +70,7 @@ async function expectWake(stream: string): Promise<void> {
   );
 }
 
-test("a deliverer that began with one group follows two splits, and the cursors stay", async () => {
+test("a dispatcher that began with one group follows two splits, and the cursors stay", async () => {
   await append(high);
   await newBacking().command(
     createCommand(otherLow, { fork: { sourceName: high, anchor: null, subOffset: 0, at: null } }),

@@ -13,7 +13,7 @@ export const STREAM_ROOT = "https://server.example/v1/stream";
 const patience = { timeout: 20_000, interval: 2 };
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() };
 
-/** The deliverer with its alarm, and a cluster behind it. The test controls the time. */
+/** The dispatcher with its alarm, and a cluster behind it. The test controls the time. */
 export class Stage<B extends Backing = MemoryBacking> {
   readonly backing: B;
   /** Later than the real present, by which the expiry of tokens is checked. */

@@ -3,7 +3,7 @@ import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../src/dispatcher/keyring.ts";
 import { formatOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { CallerKeys, OperationReply } from "../../src/protocol/subscriptions/operation.ts";
-import { delivererPaths } from "../../src/protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
 import { done, type Notification, Receiver } from "./receiver.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
 
@@ -315,7 +315,7 @@ it("a webhook is called with a signature that the published keys verify, also du
     const { headers, raw } = await stage.until(() => receiver.call(at));
     const [, t, kid = "", base64 = ""] =
       /^t=(\d+),kid=([^,]+),ed25519=(.+)$/.exec(String(headers["webhook-signature"])) ?? [];
-    const keys = await stage.subscriptions.serve(new Request(`https://deliverer${delivererPaths.keys}`));
+    const keys = await stage.subscriptions.serve(new Request(`https://dispatcher${dispatcherPaths.keys}`));
     const { published } = await keys.json<CallerKeys>();
     const jwk = published.find((key) => key.kid === kid);
     const { kty = "", crv = "", x = "" } = jwk ?? {};

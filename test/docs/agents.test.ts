@@ -31,7 +31,7 @@ const entry = `
   import app, * as worker from "./worker.ts";
   import { strictObject, strictWorker } from "${root}/src/tools/strict/strict.ts";
   export const TimberlineNode = strictObject(worker.TimberlineNode);
-  export const TimberlineDeliverer = strictObject(worker.TimberlineDeliverer);
+  export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
   export class Assistant extends Guide {
     crash() { this.ctx.abort("a crash was asked for"); }
     // If the producer's end fails too, its error wraps the first one.
@@ -72,7 +72,7 @@ beforeAll(async () => {
   });
   runtime = await startRuntime({
     ...{ name: "agents", script: outputFiles[0]?.text ?? "", compatibilityDate, data: directory, port: 0 },
-    objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
+    objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
     vars: { LOCAL: "on", REGIONS: "weur", GROUPS: "2" },
     // The wrapper has no methods for RPC, so `entry` leaves the agent out of it.
     strict: false,

@@ -23,7 +23,7 @@ export class FakeHost implements Host {
   readonly trace = null;
   readonly sent: Message[] = [];
   readonly forwarded: Request[] = [];
-  /** What the deliverer was told. A test decides whether it was heard. */
+  /** What the dispatcher was told. A test decides whether it was heard. */
   readonly told: { readonly names: readonly string[] | null; readonly heard: (isHeard: boolean) => void }[] =
     [];
   /** The nodes that the witness was told of. */

@@ -72,7 +72,7 @@ describe("a leader that loses its memory in each sleep", () => {
     expect(wake(createCommand("log-3"), limited)).toMatchObject({ kind: "outcome" });
   });
 
-  it("tells the deliverer only what is new, and stays awake if that has missed something", () => {
+  it("tells the dispatcher only what is new, and stays awake if that has missed something", () => {
     const subscription = {
       name: SUBSCRIPTIONS_LOG,
       key: "s:a",

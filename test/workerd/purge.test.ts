@@ -43,12 +43,12 @@ const losing = (lost: string) =>
 
 const incomplete = { type: "/problems/cluster-incomplete" };
 
-it("erases a cluster that is at work, with the group that it splits off, its alarms and its deliverer", async () => {
+it("erases a cluster that is at work, with the group that it splits off, its alarms and its dispatcher", async () => {
   const cluster = await new TestCluster(3).bootstrap();
   const { name } = cluster;
   await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
-  const deliverer = env.DELIVERERS.getByName(name);
-  await runInDurableObject(deliverer, (_, { storage }) => storage.kv.put("keys", "secret"));
+  const dispatcher = env.DISPATCHERS.getByName(name);
+  await runInDurableObject(dispatcher, (_, { storage }) => storage.kv.put("keys", "secret"));
   await cluster.ask(await cluster.leader(), { kind: "split" });
   await vi.waitFor(
     async () => expect(await nodeStatus(env.NODES, address(`${name}~8`, 1))).not.toBeNull(),
@@ -57,7 +57,7 @@ it("erases a cluster that is at work, with the group that it splits off, its ala
 
   expect(await purge(name)).toMatchObject({ groups: ["0", "8"] });
   const objects = [name, `${name}~8`].flatMap((group) => [0, 1, 2, 3].map((id) => `${group}/${id}`));
-  for (const stub of [deliverer, ...objects.map((one) => env.NODES.getByName(one))]) {
+  for (const stub of [dispatcher, ...objects.map((one) => env.NODES.getByName(one))]) {
     const left = await runInDurableObject(stub, async (_, { storage }) => ({
       alarm: await storage.getAlarm(),
       keys: (await storage.list()).size,
@@ -113,7 +113,7 @@ it("erases the nodes that a leader sets up meanwhile", async () => {
   expect(await purge("busy", { NODES })).toEqual({ groups: ["0", "c"], nodes: 3, volumes: 0 });
 });
 
-it("erases nothing while the deliverer still has the old name", async () => {
+it("erases nothing while the dispatcher still has the old name", async () => {
   await setUp("main", 1);
   expect(await purge("main", { CLUSTER: "main2" })).toMatchObject(incomplete);
   expect(await nodeStatus(env.NODES, address("main", 1))).not.toBeNull();

@@ -6,10 +6,10 @@ const patience = { timeout: 50_000, interval: 20 };
 const json = { "Content-Type": "application/json" };
 
 /** The object that delivers for `main`. */
-const deliverer = () => env.DELIVERERS.get(env.DELIVERERS.idFromName("main"));
+const dispatcher = () => env.DISPATCHERS.get(env.DISPATCHERS.idFromName("main"));
 
 const insideOf = <T>(body: (state: DurableObjectState) => T | Promise<T>): Promise<T> =>
-  runInDurableObject(deliverer(), (_object, state) => body(state));
+  runInDurableObject(dispatcher(), (_object, state) => body(state));
 
 function send(method: string, path: string, body?: unknown, token?: string): Promise<Response> {
   const headers = token === undefined ? json : { ...json, Authorization: `Bearer ${token}` };
@@ -32,14 +32,14 @@ const untilEvents = (wakeStream: string, count: number) =>
 /** Rings the alarms ahead of their time, until there is no other. */
 const untilIdle = () =>
   vi.waitFor(async () => {
-    await runDurableObjectAlarm(deliverer());
+    await runDurableObjectAlarm(dispatcher());
     const state = await insideOf(async ({ storage }) => [await storage.getAlarm(), storage.kv.get("armed")]);
     expect(state).toEqual([null, undefined]);
   }, patience);
 
 /** What the status and the metrics ask. */
 const askForDelays = async () =>
-  (await deliverer().fetch("https://deliverer/delays", { method: "POST" })).text();
+  (await dispatcher().fetch("https://dispatcher/delays", { method: "POST" })).text();
 
 interface Claimed {
   readonly wake_id: string;
@@ -89,10 +89,10 @@ it("a wake outlives the object, before it is claimed and after", async () => {
   const wakeStream = await pull("kept", 30_000);
   expect((await send("PUT", "kept/a", { n: 1 })).status).toBe(201);
   await untilEvents(wakeStream, 1);
-  await evictDurableObject(deliverer());
+  await evictDurableObject(dispatcher());
   const claimed = await claim("kept");
   expect(claimed).toMatchObject({ generation: 1, streams: [{ path: "kept/a" }] });
-  await evictDurableObject(deliverer());
+  await evictDurableObject(dispatcher());
   expect(await (await ack("kept", claimed)).json()).toEqual({ ok: true, next_wake: false });
   expect((await ack("kept", claimed)).status).toBe(409);
   expect(await eventsOf(wakeStream)).toHaveLength(1);
@@ -103,7 +103,7 @@ it("a lease ends in time though its object was evicted, and there is another wak
   await send("PUT", "ended/a", { n: 1 });
   await untilEvents(wakeStream, 1);
   const claimed = await claim("ended");
-  await evictDurableObject(deliverer());
+  await evictDurableObject(dispatcher());
   await untilEvents(wakeStream, 2);
   expect((await ack("ended", claimed)).status).toBe(409);
   expect((await ack("ended", await claim("ended"))).status).toBe(200);
@@ -119,7 +119,7 @@ it("a webhook that fails is called again, as was written, by an object that know
   expect((await send("PUT", "__ds/subscriptions/failing", body)).status).toBe(201);
   await send("PUT", "failing/a", { n: 1 });
   await vi.waitFor(async () => expect((await subscription("failing")).status).toBe("failed"), patience);
-  await evictDurableObject(deliverer());
+  await evictDurableObject(dispatcher());
   await vi.waitFor(async () => expect((await subscription("failing")).status).toBe("active"), patience);
   expect(calls.map(({ generation }) => generation)).toEqual([1, 1]);
   expect((await subscription("failing")).streams).toMatchObject([
@@ -134,7 +134,7 @@ it("a wake whose alarm was lost is delivered after a request for the delays", as
   await send("PUT", "lost/a", { n: 1 });
   await vi.waitFor(() => expect(setAlarm).toHaveBeenCalled(), patience);
   setAlarm.mockRestore();
-  await evictDurableObject(deliverer());
+  await evictDurableObject(dispatcher());
   await askForDelays();
   await untilEvents(wakeStream, 1);
   expect((await ack("lost", await claim("lost"))).status).toBe(200);
@@ -149,9 +149,9 @@ it("an object with nothing to do has no alarm, and requests set none", async () 
   expect(await insideOf(({ storage }) => storage.getAlarm())).toBeNull();
 });
 
-it("the deliverer of an earlier cluster does no work, and sets no alarm", async () => {
-  const earlier = env.DELIVERERS.getByName("earlier");
-  expect((await earlier.fetch("https://deliverer/news", { method: "POST", body: "null" })).status).toBe(503);
+it("the dispatcher of an earlier cluster does no work, and sets no alarm", async () => {
+  const earlier = env.DISPATCHERS.getByName("earlier");
+  expect((await earlier.fetch("https://dispatcher/news", { method: "POST", body: "null" })).status).toBe(503);
   await runInDurableObject(earlier, (_, { storage }) => storage.setAlarm(Date.now() + 60_000));
   expect(await runDurableObjectAlarm(earlier)).toBe(true);
   const left = await runInDurableObject(earlier, async (_, { storage }) => [

@@ -6,7 +6,7 @@ import type { Storage } from "../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import "../../src/dispatcher/subscriptions.ts";
-import { TimberlineDeliverer as Deliverer } from "../../src/dispatcher/deliverer.ts";
+import { TimberlineDispatcher as Dispatcher } from "../../src/dispatcher/dispatcher.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
@@ -59,7 +59,7 @@ class Hasty extends Node {
 
 export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(Node);
-export const TimberlineDeliverer = strictObject(Deliverer);
+export const TimberlineDispatcher = strictObject(Dispatcher);
 export const FragileNode = strictObject(Fragile);
 export const DrowsyNode = strictObject(Drowsy);
 export const HastyNode = strictObject(Hasty);

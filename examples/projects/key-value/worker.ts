@@ -5,7 +5,7 @@ import { bodyLimit } from "hono/body-limit";
 import { client, timberline } from "timberline";
 import { Store } from "./store.ts";
 
-export { TimberlineDeliverer, TimberlineNode } from "timberline";
+export { TimberlineDispatcher, TimberlineNode } from "timberline";
 
 const store = new Store(client);
 const app = new Hono();

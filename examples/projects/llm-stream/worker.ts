@@ -8,7 +8,7 @@ import { client } from "timberline";
 import { Answers } from "timberline/ai";
 import type { Writer } from "./writer.ts";
 
-export { TimberlineDeliverer, TimberlineNode } from "timberline";
+export { TimberlineDispatcher, TimberlineNode } from "timberline";
 export { Writer } from "./writer.ts";
 
 interface Env {

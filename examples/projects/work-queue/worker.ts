@@ -4,7 +4,7 @@ import { bearerAuth } from "hono/bearer-auth";
 import { client, timberline } from "timberline";
 import { type Job, Queue } from "./queue.ts";
 
-export { TimberlineDeliverer, TimberlineNode } from "timberline";
+export { TimberlineDispatcher, TimberlineNode } from "timberline";
 
 const queue = new Queue(client);
 const app = new Hono();

@@ -46,7 +46,7 @@ const WITNESSED = "witnessed";
 
 export interface NodeEnv extends NodeVars {
   readonly NODES: DurableObjectNamespace;
-  readonly DELIVERERS: DurableObjectNamespace;
+  readonly DISPATCHERS: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
   readonly ARCHIVE?: R2Bucket;
   readonly CLUSTER?: string;
@@ -77,7 +77,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
-    const deliverers = own ? env.DELIVERERS.jurisdiction(own) : env.DELIVERERS;
+    const dispatchers = own ? env.DISPATCHERS.jurisdiction(own) : env.DISPATCHERS;
     const options = optionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
@@ -85,7 +85,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes,
-      deliverers,
+      dispatchers,
       bucket: env.ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       messageTimeoutMs: options.electionTimeoutMs,

@@ -11,7 +11,7 @@ import {
   type NodeLink,
   sendMessages,
 } from "../../protocol/transport/calls.ts";
-import { NewsLink } from "../../protocol/transport/deliverer.ts";
+import { NewsLink } from "../../protocol/transport/dispatcher.ts";
 import type { NodeCall } from "../../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../../protocol/transport/requests.ts";
 import { Clock, Deadlines } from "../../protocol/transport/time.ts";
@@ -30,7 +30,7 @@ export interface ObjectParts {
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
   readonly nodes: DurableObjectNamespace;
-  readonly deliverers: DurableObjectNamespace;
+  readonly dispatchers: DurableObjectNamespace;
   /** The bucket of the archive. Null: there is none. */
   readonly bucket: R2Bucket | null;
   /** Resolves once all writes so far are durable. */
@@ -56,7 +56,7 @@ export class ObjectHost implements Host {
   readonly #parts: ObjectParts;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
-  #delivererLink: NewsLink | null = null;
+  #dispatcherLink: NewsLink | null = null;
 
   constructor(parts: ObjectParts) {
     const clock = new Clock(() => this.now());
@@ -136,9 +136,9 @@ export class ObjectHost implements Host {
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
-    const { deliverers, guard } = this.#parts;
-    this.#delivererLink ??= new NewsLink(deliverers, clusterNameOf(this.#cluster()));
-    this.#delivererLink.tell(names).then(
+    const { dispatchers, guard } = this.#parts;
+    this.#dispatcherLink ??= new NewsLink(dispatchers, clusterNameOf(this.#cluster()));
+    this.#dispatcherLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),
     );

@@ -31,7 +31,7 @@ export interface Notes {
   readonly counts?: readonly (readonly [string, Count])[];
   /** Since when the storage is over the mark for a split, and its size when a split would not have helped. */
   readonly large?: readonly [number, number];
-  /** Whether the deliverer has heard of all changes. */
+  /** Whether the dispatcher has heard of all changes. */
   readonly isHeard?: boolean;
 }
 

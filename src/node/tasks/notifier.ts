@@ -4,7 +4,7 @@ import type { Index } from "../../core/raft/types.ts";
 import type { Host, NodeParts } from "../host.ts";
 import type { Notes } from "./notes.ts";
 
-/** Delay before another try, if the deliverer could not be told, ms. */
+/** Delay before another try, if the dispatcher could not be told, ms. */
 const againMs = 1_000;
 
 /** After this time without an answer, a notification counts as lost, ms. */
@@ -18,7 +18,7 @@ const removedMax = 100;
 const lookPauseMs = 10_000;
 
 /**
- * Tells the deliverer of the cluster's subscriptions which logs have changed, once the changes are committed. The leader sends
+ * Tells the dispatcher of the cluster's subscriptions which logs have changed, once the changes are committed. The leader sends
  * one notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
  * its predecessor may have died before it sent a notification.
  *
@@ -31,7 +31,7 @@ export class Notifier {
   readonly #answered: () => void;
   /** Only the first group has the subscriptions. In a later one, their log shows that the cluster has had some. */
   readonly #isFirstGroup: boolean;
-  /** The last entry that the deliverer has heard of. Null: this node has told the deliverer nothing in this term. */
+  /** The last entry that the dispatcher has heard of. Null: this node has told the dispatcher nothing in this term. */
   #heard: Index | null = null;
   /** The term in which this node leads; 0: it does not lead. */
   #term = 0;
@@ -45,7 +45,7 @@ export class Notifier {
   /** When to tell again, or to check whether the last notification was lost, ms since the epoch. */
   #againAt: number | null = null;
 
-  /** The deliverer's answer, or its absence, causes a cycle and so a `review`. */
+  /** The dispatcher's answer, or its absence, causes a cycle and so a `review`. */
   constructor({ raft, host, splits, enter }: NodeParts, notes: Notes) {
     this.#raft = raft;
     this.#host = host;
@@ -57,7 +57,7 @@ export class Notifier {
     this.#done(commitIndex);
   }
 
-  /** The notes of a leader that falls asleep. Without them, each instance would make the deliverer look at all logs. */
+  /** The notes of a leader that falls asleep. Without them, each instance would make the dispatcher look at all logs. */
   sleep(): Notes {
     return { isHeard: this.#heard === this.#raft.state.commitIndex };
   }

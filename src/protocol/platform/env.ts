@@ -5,7 +5,7 @@ import type { Permissions } from "../auth/grant.ts";
 export interface Env extends AdmittingVars {
   readonly NODES: DurableObjectNamespace;
   /** The Durable Object that delivers the wakes of subscriptions. */
-  readonly DELIVERERS: DurableObjectNamespace;
+  readonly DISPATCHERS: DurableObjectNamespace;
   /** The name of this Worker's cluster; `main` by default. */
   readonly CLUSTER?: string;
   /** Regions (location hints) of the cluster, separated by commas: node k lives in the k-th. */

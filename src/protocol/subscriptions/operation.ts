@@ -13,7 +13,7 @@ export type Operation =
   | AckOperation
   | (WakeRequest & { readonly kind: "release" });
 
-/** An operation as the deliverer gets it. */
+/** An operation as the dispatcher gets it. */
 export type PaidOperation = Operation & {
   /** The tenant whose share pays for the operation. */
   readonly payer: string;
@@ -27,7 +27,7 @@ export type Change = (
   | { readonly kind: "unlink"; readonly id: string; readonly path: string }
 ) & {
   /**
-   * The earliest time at which its request can have begun, ms since the epoch on the deliverer's clock. By default: when it
+   * The earliest time at which its request can have begun, ms since the epoch on the dispatcher's clock. By default: when it
    * arrives.
    */
   readonly beganAt?: number;

@@ -81,7 +81,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     name: "timberline",
     script: await workerScript(options.entryPoint),
     compatibilityDate,
-    objects: { NODES: "TimberlineNode", DELIVERERS: "TimberlineDeliverer" },
+    objects: { NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
     buckets: ["ARCHIVE"],
     vars: variables(options, data),
     data: data.path,
@@ -103,7 +103,7 @@ function variables(options: LockedOptions, { path, groups }: DataDirectory) {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),
     GROUPS: String(groups),
     ...(options.vars?.DISTANT !== "on" && nearTiming),
-    // The nodes, the Worker and the deliverer share one thread here.
+    // The nodes, the Worker and the dispatcher share one thread here.
     TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
     LOCAL: "on",
     PLAN: "paid",

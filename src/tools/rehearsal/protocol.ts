@@ -5,7 +5,7 @@ import type { Timberline } from "../../client/timberline.ts";
 /** The Worker's objects: binding name to class name. */
 export const trialObjects = {
   NODES: "TimberlineNode",
-  DELIVERERS: "TimberlineDeliverer",
+  DISPATCHERS: "TimberlineDispatcher",
   PROBES: "Probe",
 } as const;
 

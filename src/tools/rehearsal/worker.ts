@@ -17,7 +17,7 @@ import usual, { TimberlineNode as UsualNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { type Outage, type ProbeOrder, perform, probedLog, timed, trialPaths } from "./protocol.ts";
 
-export { TimberlineCache, TimberlineDeliverer } from "../../worker.ts";
+export { TimberlineCache, TimberlineDispatcher } from "../../worker.ts";
 
 interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;

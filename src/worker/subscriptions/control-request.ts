@@ -17,10 +17,10 @@ import {
 import { Refusal } from "../../protocol/subscriptions/refusal.ts";
 import type { Subscription } from "../../protocol/subscriptions/state.ts";
 import { claimsOf, payerOf } from "../../protocol/subscriptions/tokens.ts";
-import { askDeliverer, clockAheadMs, delivererPaths } from "../../protocol/transport/deliverer.ts";
+import { askDispatcher, clockAheadMs, dispatcherPaths } from "../../protocol/transport/dispatcher.ts";
 import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
-import { deliverersOf } from "../../routing/jurisdiction.ts";
+import { dispatchersOf } from "../../routing/jurisdiction.ts";
 import { backingOf, Store } from "../../routing/subscription-store.ts";
 import type { Api } from "../../routing/visit.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
@@ -42,7 +42,7 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
 }
 
 /**
- * Sends an operation to the deliverer, and returns its answer. `payer` defaults to the caller's
+ * Sends an operation to the dispatcher, and returns its answer. `payer` defaults to the caller's
  * tenant.
  */
 export async function operate(
@@ -52,15 +52,15 @@ export async function operate(
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
   const { call, cluster } = await visit(c, api, TIMEOUT_MS);
-  const deliverers = deliverersOf(c.env);
+  const dispatchers = dispatchersOf(c.env);
   const aheadMs = isChange(operation)
-    ? await readFromDeliverer("clock", clockAheadMs(deliverers, cluster, api.world.now))
+    ? await readFromDispatcher("clock", clockAheadMs(dispatchers, cluster, api.world.now))
     : null;
   const paid: PaidOperation = { ...operation, payer };
   const dated =
     aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
   try {
-    return await askDeliverer(deliverers, cluster, delivererPaths.operation, dated, operationTimeoutMs);
+    return await askDispatcher(dispatchers, cluster, dispatcherPaths.operation, dated, operationTimeoutMs);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
     if (cause.refusal === "account-limit") throw limitReached(cause.limit);
@@ -68,8 +68,8 @@ export async function operate(
   }
 }
 
-/** Awaits a read from the deliverer. If it fails, nothing has changed. Throws the problems `unavailable` and `account-limit`. */
-async function readFromDeliverer<T>(what: string, reading: Promise<T>): Promise<T> {
+/** Awaits a read from the dispatcher. If it fails, nothing has changed. Throws the problems `unavailable` and `account-limit`. */
+async function readFromDispatcher<T>(what: string, reading: Promise<T>): Promise<T> {
   try {
     return await reading;
   } catch (cause) {
@@ -161,7 +161,7 @@ function assertAllAllowed(grant: Grant, action: Action, targets: readonly string
 
 /**
  * Checks that a request has a wake's token for the subscription in its path, before its body is read. All other requests get the
- * same answer, whether or not the subscription exists, and wake nothing. The deliverer decides whether the token's wake is still
+ * same answer, whether or not the subscription exists, and wake nothing. The dispatcher decides whether the token's wake is still
  * in flight.
  */
 export async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys) {
@@ -186,7 +186,7 @@ const noSecretMs = 1_000;
 
 /**
  * The cluster's keys, as this isolate last saw them. Anyone may ask for them. So a request wakes no node, and reaches the
- * deliverer at most once a minute. They are kept by the cluster's name, because an isolate can outlive a change of `CLUSTER`.
+ * dispatcher at most once a minute. They are kept by the cluster's name, because an isolate can outlive a change of `CLUSTER`.
  */
 export class KnownKeys {
   readonly #api: Api;
@@ -204,7 +204,7 @@ export class KnownKeys {
     if (known !== undefined && now < known.at + ageMs) return known.keys;
     // While this request asks, other requests get the old keys.
     if (known !== undefined) this.#known.set(cluster, { ...known, at: now });
-    return readFromDeliverer("keys", this.#ask(c, now));
+    return readFromDispatcher("keys", this.#ask(c, now));
   }
 
   /** The secret of worker tokens; null: there is no such token yet. */
@@ -219,9 +219,9 @@ export class KnownKeys {
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
     const { cluster } = await visit(c, this.#api, TIMEOUT_MS);
-    const deliverers = deliverersOf(c.env);
-    const answer = await askDeliverer(deliverers, cluster, delivererPaths.keys, null, TIMEOUT_MS);
-    if (!answer.ok) throw new TransportError(`the deliverer of ${cluster.name} gives no keys`);
+    const dispatchers = dispatchersOf(c.env);
+    const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.keys, null, TIMEOUT_MS);
+    if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} gives no keys`);
     const keys = await answer.json<CallerKeys>();
     this.#known.set(cluster.name, { keys, at: now });
     return keys;

@@ -4,7 +4,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/cluster.ts";
 import { places, type Region } from "../../../src/routing/regions.ts";
-import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 import { ringByThisClock, setClock } from "./clock.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
 import { type Network, WORKER } from "./network.ts";
@@ -27,8 +27,8 @@ export class TimberlineNode extends Node {
   }
 }
 
-/** The production deliverer, which can be crashed as a node can. It is where the Worker is. */
-export class TimberlineDeliverer extends Deliverer {
+/** The production dispatcher, which can be crashed as a node can. It is where the Worker is. */
+export class TimberlineDispatcher extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
     ringByThisClock(ctx.storage);
     super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
@@ -40,11 +40,11 @@ export class TimberlineDeliverer extends Deliverer {
   }
 }
 
-/** The object that a query names: a node of a group of `main`, or the deliverer. */
-function objectAt(query: URLSearchParams, { NODES, DELIVERERS }: Env): DurableObjectStub {
+/** The object that a query names: a node of a group of `main`, or the dispatcher. */
+function objectAt(query: URLSearchParams, { NODES, DISPATCHERS }: Env): DurableObjectStub {
   const group = groupNameAt("main", firstSlotOf(`~${query.get("group") ?? "0"}`));
   const place = Number(query.get("place"));
-  return place === WORKER ? DELIVERERS.getByName("main") : NODES.getByName(`${group}/${place}`);
+  return place === WORKER ? DISPATCHERS.getByName("main") : NODES.getByName(`${group}/${place}`);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */

@@ -32,7 +32,7 @@ const faultKinds: readonly FaultKind[] = [
   "crash follower",
   "crash two",
   "crash all",
-  "crash deliverer",
+  "crash dispatcher",
   "move leadership",
   "cut all lines",
   "sleep",

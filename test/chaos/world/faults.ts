@@ -14,8 +14,8 @@ import { PATIENCE_MS, type Scene } from "./scene.ts";
 import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 
-/** How often the deliverer is aborted in a row, each time in the middle of something else. */
-const deliverersLost = 5;
+/** How often the dispatcher is aborted in a row, each time in the middle of something else. */
+const dispatchersLost = 5;
 /** How long the network is disturbed, ms: some election timeouts. */
 const disturbedMs = 2_000;
 /** How far the clock may jump, ms, before it jumps back. */
@@ -71,8 +71,8 @@ async function cause(
       return crash(scene, group, others);
     case "crash all":
       return crash(scene, group, nodes);
-    case "crash deliverer":
-      for (let life = 0; life < deliverersLost; life += 1)
+    case "crash dispatcher":
+      for (let life = 0; life < dispatchersLost; life += 1)
         await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
       return;
     case "move leadership":

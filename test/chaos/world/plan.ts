@@ -90,7 +90,7 @@ export type FaultKind =
   | "crash follower"
   | "crash two"
   | "crash all"
-  | "crash deliverer"
+  | "crash dispatcher"
   | "move leadership"
   | "cut all lines"
   | "sleep"

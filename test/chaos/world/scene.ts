@@ -19,7 +19,7 @@ import type { Plan } from "./plan.ts";
 import { until } from "./until.ts";
 
 /**
- * How long writers may take, and subscriptions once the faults are over, ms. If a deliverer was lost in the middle of a
+ * How long writers may take, and subscriptions once the faults are over, ms. If a dispatcher was lost in the middle of a
  * write, an alarm continues its work within a minute.
  */
 export const PATIENCE_MS = 90_000;

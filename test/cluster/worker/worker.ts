@@ -4,7 +4,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createApi } from "../../../src/routing/visit.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
-import worker, { TimberlineDeliverer as Deliverer, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 
 function report(kind: string, { id }: DurableObjectState): void {
   const { name, jurisdiction = "" } = id;
@@ -30,10 +30,10 @@ export class TimberlineNode extends Node {
   }
 }
 
-export class TimberlineDeliverer extends Deliverer {
+export class TimberlineDispatcher extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, misled(ctx, env));
-    report("deliverer", ctx);
+    report("dispatcher", ctx);
   }
 }
 

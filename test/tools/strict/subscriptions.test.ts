@@ -38,7 +38,7 @@ async function subscribe(stream: string, configuration: object): Promise<void> {
   await cluster.platform.beginDay();
 }
 
-test("one append wakes 200 subscriptions, and leader and deliverer do not call each other ever deeper", async ({
+test("one append wakes 200 subscriptions, and leader and dispatcher do not call each other ever deeper", async ({
   annotate,
 }) => {
   await send("PUT", "wakes", []);

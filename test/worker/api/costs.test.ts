@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
-import { withDeliverers } from "../../dispatcher/deliverers.ts";
+import { withDispatchers } from "../../dispatcher/dispatchers.ts";
 
 /** What a text may be full of: signs that expressions and loops look for, and pieces of what the API takes. */
 const runs = [
@@ -57,7 +57,7 @@ test("an expression that looks at each pair of signs is noticed", async () => {
 // biome-ignore lint/suspicious/noExplicitAny: a part of the document, of any shape
 type Schema = any;
 
-const { harness } = withDeliverers({ ADMIN_TOKEN: "secret", JWT_SECRET: "another secret" });
+const { harness } = withDispatchers({ ADMIN_TOKEN: "secret", JWT_SECRET: "another secret" });
 const admin = { Authorization: "Bearer secret" };
 
 async function send(method: string, path: string, init: RequestInit = {}): Promise<number> {

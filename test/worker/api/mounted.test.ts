@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
 import { mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
-import { withDeliverers } from "../../dispatcher/deliverers.ts";
+import { withDispatchers } from "../../dispatcher/dispatchers.ts";
 import { Harness, type Vars } from "./harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -72,12 +72,12 @@ describe("below a prefix", () => {
   });
 
   test("webhooks are called with addresses that have it", async () => {
-    const { harness, deliverers } = withDeliverers({ LOCAL: "on" });
+    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
     const site = harness.within("/log");
     const hook = { type: "webhook", pattern: "a/*", webhook: { url: "https://worker.example/hooks" } };
     const made = await site.sendJson("PUT", "/log/v1/stream/__ds/subscriptions/s", hook);
     expect(made.status).toBe(201);
-    expect(deliverers.operations).toMatchObject([
+    expect(dispatchers.operations).toMatchObject([
       { streamRoot: "http://timberline.localhost/log/v1/stream" },
     ]);
   });
@@ -226,10 +226,10 @@ test.each([
   ["", "ftp://site.example", 400],
   ["a/", "https://site.example/log", 403],
 ])("a subscription of the prefix %j with the api_url %s gets %i", async (prefix, api_url, status) => {
-  const { harness, deliverers } = withDeliverers({});
+  const { harness, dispatchers } = withDispatchers({});
   const site = harness.within("/", { authorize: () => ({ actions: ["read", "admin"], prefix }) });
   const hook = { type: "webhook", pattern: "a/*", webhook: { url: "https://worker.example/hooks" }, api_url };
   expect((await site.sendJson("PUT", "/v1/stream/__ds/subscriptions/s", hook)).status).toBe(status);
   const made = status === 201 ? [{ streamRoot: "https://site.example/log/v1/stream" }] : [];
-  expect(deliverers.operations).toMatchObject(made);
+  expect(dispatchers.operations).toMatchObject(made);
 });

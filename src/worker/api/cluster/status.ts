@@ -4,11 +4,11 @@ import { groupQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
-import { delaysIn } from "../../../protocol/transport/deliverer.ts";
+import { delaysIn } from "../../../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
-import { deliverersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
+import { dispatchersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type Survey } from "../../../routing/survey.ts";
 import { leftMs, type Visit } from "../../../routing/visit.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
@@ -33,7 +33,7 @@ async function statusOf(given: Visit, id: string | undefined): Promise<StatusOut
   const { api, call, cluster } = at;
   const [surveyed, delays] = await Promise.all([
     id === undefined ? surveyGroups(at) : surveyOnly(at, id),
-    delaysIn(deliverersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
+    delaysIn(dispatchersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
   ]);
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;

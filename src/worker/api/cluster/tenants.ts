@@ -6,10 +6,10 @@ import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { ownersIn } from "../../../protocol/transport/deliverer.ts";
+import { ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
 import type { TenantMeasures } from "../../../protocol/transport/status.ts";
-import { deliverersOf } from "../../../routing/jurisdiction.ts";
+import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import {
   ask,
   askGroup,
@@ -28,7 +28,7 @@ import { countGroups, surveyGroups } from "./surveys.ts";
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
 
-/** How long the members and the deliverer may take to report on the tenants, ms. */
+/** How long the members and the dispatcher may take to report on the tenants, ms. */
 const seenMs = 2_000;
 
 const tenantParams = z.object({
@@ -188,7 +188,7 @@ async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Prom
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([
     asksMembers ? surveyGroups({ api, call: { ...call, deadline }, cluster }) : [],
-    ownersIn(deliverersOf(call.env), cluster, seenMs),
+    ownersIn(dispatchersOf(call.env), cluster, seenMs),
   ]);
   const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };

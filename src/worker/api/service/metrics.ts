@@ -3,10 +3,10 @@ import { groupIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { delaysIn, ownersIn } from "../../../protocol/transport/deliverer.ts";
+import { delaysIn, ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
 import type { Cluster } from "../../../routing/cluster.ts";
-import { deliverersOf } from "../../../routing/jurisdiction.ts";
+import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import { ask, askGroup, notOlderThan, type Visit } from "../../../routing/visit.ts";
 import { route } from "../../http/api-route.ts";
 import { growthOf } from "../cluster/splits.ts";
@@ -71,7 +71,7 @@ export const metrics = route({
     const later = await visit(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
-      delaysIn(deliverersOf(c.env), cluster, othersMs),
+      delaysIn(dispatchersOf(c.env), cluster, othersMs),
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
       heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
@@ -200,7 +200,7 @@ async function consumersOf(at: Visit, log: string): Promise<readonly Consumption
   });
 }
 
-/** What a tenant holds. `subscriptions` is null if the deliverer does not answer. */
+/** What a tenant holds. `subscriptions` is null if the dispatcher does not answer. */
 type Held = ReturnType<typeof withSubscriptions>;
 
 const tenantMetrics: readonly Metric<Held>[] = [
@@ -220,7 +220,7 @@ async function heldBy(at: Visit, prefixes: readonly string[], timeoutMs: number)
   if (prefixes.length === 0) return [];
   const [holdings, owners] = await Promise.all([
     holdingsOf(at, [...new Set(prefixes)], here),
-    ownersIn(deliverersOf(at.call.env), at.cluster, timeoutMs),
+    ownersIn(dispatchersOf(at.call.env), at.cluster, timeoutMs),
   ]);
   return holdings.map((held) => withSubscriptions(held, owners));
 }

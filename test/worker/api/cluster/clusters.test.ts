@@ -4,7 +4,7 @@ import { toIndex } from "../../../../src/core/raft/types.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { regionsWithin } from "../../../../src/routing/regions.ts";
-import { withDeliverers } from "../../../dispatcher/deliverers.ts";
+import { withDispatchers } from "../../../dispatcher/dispatchers.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -236,9 +236,9 @@ describe("the status of a cluster", () => {
   const member = (id: number, region: string) => ({ id, region, part: "voter", match_index: 1, lag: 0 });
 
   test("names the subscriptions that have stopped, fail, or wait for long, each once", async () => {
-    const { harness, deliverers } = withDeliverers({ LOCAL: "on" });
+    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
     await harness.send("PUT", "/v1/logs/a");
-    deliverers.delays = JSON.stringify({
+    dispatchers.delays = JSON.stringify({
       waiting: { count: 2, longest: { late: 1, fresh: Date.now() } },
       failing: { count: 3, longest: { broken: 2, mailer: 3, billing: 4 } },
       stopped: { count: 2, longest: { mailer: 3, billing: 4 } },

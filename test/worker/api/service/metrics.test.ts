@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { withDeliverers } from "../../../dispatcher/deliverers.ts";
+import { withDispatchers } from "../../../dispatcher/dispatchers.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -56,10 +56,10 @@ describe("metrics", () => {
   });
 
   test("say which subscriptions wait or fail, and nothing of them if their object can't be reached", async () => {
-    const { harness, deliverers } = withDeliverers({ LOCAL: "on" });
+    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
     await harness.send("PUT", "/v1/logs/a");
     const since = "timberline_subscription_failing_since_timestamp_seconds";
-    deliverers.delays = JSON.stringify({
+    dispatchers.delays = JSON.stringify({
       waiting: { count: 0, longest: {} },
       failing: { count: 1, longest: { 'the "new" \\ one': 1_700_000_000_500 } },
       stopped: { count: 2, longest: {} },
@@ -69,17 +69,17 @@ describe("metrics", () => {
     expect(text).toContain('timberline_subscriptions_failing{cluster="main"} 1\n');
     expect(text).toContain('timberline_subscriptions_stopped{cluster="main"} 2\n');
     expect(text).toContain(`${since}{cluster="main",subscription="the \\"new\\" \\\\ one"} 1700000000.5\n`);
-    deliverers.isDown = true;
+    dispatchers.isDown = true;
     const without = await harness.send("GET", "/metrics");
     expect(without.text).toContain('timberline_node_up{cluster="main",node="1",region="wnam"} 1');
     expect(without.text).not.toContain("subscription");
   });
 
   test("place the object of the subscriptions where the cluster begins, not where they are read", async () => {
-    const { harness, deliverers } = withDeliverers({ LOCAL: "on", REGIONS: "weur,eeur,enam" });
+    const { harness, dispatchers } = withDispatchers({ LOCAL: "on", REGIONS: "weur,eeur,enam" });
     await harness.send("PUT", "/v1/logs/a");
     await harness.send("GET", "/metrics");
-    expect(deliverers.touched).toEqual(new Map([["main", "weur"]]));
+    expect(dispatchers.touched).toEqual(new Map([["main", "weur"]]));
   });
 
   test("name the cluster, once it is bootstrapped", async () => {

@@ -3,7 +3,7 @@ import type { SubscriptionDelays } from "./status.ts";
 import { reach, TransportError } from "./transport-error.ts";
 
 /** The paths of the object that delivers for a cluster's subscriptions. No route from outside leads to them. */
-export const delivererPaths = {
+export const dispatcherPaths = {
   news: "/news",
   operation: "/operation",
   clock: "/clock",
@@ -13,7 +13,7 @@ export const delivererPaths = {
   erase: "/erase",
 } as const;
 
-/** The cluster of a deliverer. The deliverer is placed in the first of these regions when it is first reached. */
+/** The cluster of a dispatcher. The dispatcher is placed in the first of these regions when it is first reached. */
 export interface DeliveredCluster {
   readonly name: string;
   readonly regions: readonly string[];
@@ -22,94 +22,94 @@ export interface DeliveredCluster {
 /** How long it may take to record news, ms. */
 const newsTimeoutMs = 5_000;
 
-/** How long it may take to learn the deliverer's time, ms. The object may have to start first. */
+/** How long it may take to learn the dispatcher's time, ms. The object may have to start first. */
 const clockTimeoutMs = 10_000;
 
 /**
- * A link that carries news to a deliverer. It keeps its stub, because news cause commands and commands cause news. Cloudflare
+ * A link that carries news to a dispatcher. It keeps its stub, because news cause commands and commands cause news. Cloudflare
  * refuses the 16th call in such a chain. A new stub is one call deeper than the latest event of the object that makes it, but a
  * kept stub keeps its depth.
  */
 export class NewsLink {
-  readonly #deliverers: DurableObjectNamespace;
+  readonly #dispatchers: DurableObjectNamespace;
   readonly #cluster: string;
   #stub: DurableObjectStub | null = null;
 
-  constructor(deliverers: DurableObjectNamespace, cluster: string) {
-    this.#deliverers = deliverers;
+  constructor(dispatchers: DurableObjectNamespace, cluster: string) {
+    this.#dispatchers = dispatchers;
     this.#cluster = cluster;
   }
 
   /**
-   * Reports that logs have changed; null: any may have. Once this resolves, the deliverer will check them. Throws
+   * Reports that logs have changed; null: any may have. Once this resolves, the dispatcher will check them. Throws
    * `TransportError`.
    */
   async tell(names: readonly string[] | null): Promise<void> {
     const isKept = this.#stub !== null;
-    // The request that made the first subscription has placed the deliverer already.
-    this.#stub ??= stubOf(this.#deliverers, this.#cluster);
+    // The request that made the first subscription has placed the dispatcher already.
+    this.#stub ??= stubOf(this.#dispatchers, this.#cluster);
     try {
-      const { ok } = await post(this.#stub, this.#cluster, delivererPaths.news, names, newsTimeoutMs);
-      if (!ok) throw new TransportError(`the deliverer of ${this.#cluster} took no news`);
+      const { ok } = await post(this.#stub, this.#cluster, dispatcherPaths.news, names, newsTimeoutMs);
+      if (!ok) throw new TransportError(`the dispatcher of ${this.#cluster} took no news`);
     } catch (error) {
       this.#stub = null;
-      // The deliverer may have been reset long ago, and it does no harm if news come twice.
+      // The dispatcher may have been reset long ago, and it does no harm if news come twice.
       if (isKept && error instanceof TransportError && error.linkBroke) return this.tell(names);
       throw error;
     }
   }
 }
 
-/** Erases all that the deliverer of an earlier cluster holds. Throws `TransportError`. */
+/** Erases all that the dispatcher of an earlier cluster holds. Throws `TransportError`. */
 export async function eraseDispatcher(
-  deliverers: DurableObjectNamespace,
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
 ): Promise<void> {
-  const { ok } = await askDeliverer(deliverers, cluster, delivererPaths.erase, null, newsTimeoutMs);
-  if (!ok) throw new TransportError(`the deliverer of ${cluster.name} is still in use`);
+  const { ok } = await askDispatcher(dispatchers, cluster, dispatcherPaths.erase, null, newsTimeoutMs);
+  if (!ok) throw new TransportError(`the dispatcher of ${cluster.name} is still in use`);
 }
 
 /**
- * A lower bound on how far the deliverer's clock is ahead of `now`, ms. The true value is larger by the time that the answer
+ * A lower bound on how far the dispatcher's clock is ahead of `now`, ms. The true value is larger by the time that the answer
  * took. Throws `TransportError`.
  */
 export async function clockAheadMs(
-  deliverers: DurableObjectNamespace,
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   now: () => number,
 ): Promise<number> {
-  const answer = await askDeliverer(deliverers, cluster, delivererPaths.clock, null, clockTimeoutMs);
-  if (!answer.ok) throw new TransportError(`the deliverer of ${cluster.name} does not tell its time`);
+  const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.clock, null, clockTimeoutMs);
+  if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} does not tell its time`);
   return (await answer.json<number>()) - now();
 }
 
-/** The delays of a cluster's subscriptions. Wakes no node. Null if the deliverer can't be reached. */
+/** The delays of a cluster's subscriptions. Wakes no node. Null if the dispatcher can't be reached. */
 export async function delaysIn(
-  deliverers: DurableObjectNamespace,
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   timeoutMs: number,
 ): Promise<SubscriptionDelays | null> {
-  return noteOf<SubscriptionDelays>(deliverers, cluster, delivererPaths.delays, timeoutMs);
+  return noteOf<SubscriptionDelays>(dispatchers, cluster, dispatcherPaths.delays, timeoutMs);
 }
 
-/** How many subscriptions each tenant has. Wakes no node. Null if the deliverer can't be reached. */
+/** How many subscriptions each tenant has. Wakes no node. Null if the dispatcher can't be reached. */
 export async function ownersIn(
-  deliverers: DurableObjectNamespace,
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   timeoutMs: number,
 ): Promise<ReadonlyMap<string, number> | null> {
-  const owners = await noteOf<[string, number][]>(deliverers, cluster, delivererPaths.owners, timeoutMs);
+  const owners = await noteOf<[string, number][]>(dispatchers, cluster, dispatcherPaths.owners, timeoutMs);
   return owners && new Map(owners);
 }
 
 async function noteOf<T>(
-  deliverers: DurableObjectNamespace,
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   path: string,
   timeoutMs: number,
 ): Promise<T | null> {
   try {
-    const answer = await askDeliverer(deliverers, cluster, path, null, timeoutMs);
+    const answer = await askDispatcher(dispatchers, cluster, path, null, timeoutMs);
     return answer.ok ? await answer.json<T>() : null;
   } catch (error) {
     if (error instanceof TransportError) return null;
@@ -118,23 +118,23 @@ async function noteOf<T>(
 }
 
 /** Sends a body as JSON, and returns the answer, whatever its status. Throws `TransportError`. */
-export async function askDeliverer(
-  deliverers: DurableObjectNamespace,
+export async function askDispatcher(
+  dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   path: string,
   body: unknown,
   timeoutMs: number,
 ): Promise<Response> {
   // The runtime must not repeat an operation: see decision 22.
-  const retry = path === delivererPaths.operation ? { maxRetries: 0 } : {};
-  const stub = stubOf(deliverers, cluster.name, cluster.regions[0], retry);
+  const retry = path === dispatcherPaths.operation ? { maxRetries: 0 } : {};
+  const stub = stubOf(dispatchers, cluster.name, cluster.regions[0], retry);
   return post(stub, cluster.name, path, body, timeoutMs);
 }
 
 function post(stub: DurableObjectStub, name: string, path: string, body: unknown, timeoutMs: number) {
-  return reach(`the deliverer of ${name}`, timeoutMs, async (signal) => {
+  return reach(`the dispatcher of ${name}`, timeoutMs, async (signal) => {
     const init = { method: "POST", body: JSON.stringify(body), signal };
-    const response = await stub.fetch(`https://deliverer${path}`, init);
+    const response = await stub.fetch(`https://dispatcher${path}`, init);
     // Reads the whole answer, so that the time limit covers it.
     return new Response(response.status === 204 ? null : await response.text(), response);
   });

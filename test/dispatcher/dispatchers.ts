@@ -1,14 +1,14 @@
 import type { RegistryParts } from "../../src/dispatcher/registry.ts";
 import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { delivererPaths } from "../../src/protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
 import { backingOf } from "../../src/routing/subscription-store.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness, type Vars } from "../worker/api/harness.ts";
 
-/** The deliverer objects without the platform: their alarms never ring. */
-export class FakeDeliverers {
+/** The dispatcher objects without the platform: their alarms never ring. */
+export class FakeDispatchers {
   /** Every object that was reached, and the region that it was placed in. */
   readonly touched = new Map<string, string | undefined>();
   /** The paths of all requests. */
@@ -48,7 +48,7 @@ export class FakeDeliverers {
       this.hold = null;
       await hold.until();
     }
-    if (pathname === delivererPaths.operation) this.operations.push(await request.clone().json());
+    if (pathname === dispatcherPaths.operation) this.operations.push(await request.clone().json());
     return this.#of(cluster).serve(request);
   }
 
@@ -82,19 +82,19 @@ export class FakeDeliverers {
   }
 }
 
-/** The API with its deliverers. */
-export function withDeliverers(vars: Vars): {
+/** The API with its dispatchers. */
+export function withDispatchers(vars: Vars): {
   readonly harness: Harness;
-  readonly deliverers: FakeDeliverers;
+  readonly dispatchers: FakeDispatchers;
 } {
-  const late: { deliverers?: FakeDeliverers } = {};
+  const late: { dispatchers?: FakeDispatchers } = {};
   const namespace = {
-    get DELIVERERS() {
-      return late.deliverers?.namespace as DurableObjectNamespace;
+    get DISPATCHERS() {
+      return late.dispatchers?.namespace as DurableObjectNamespace;
     },
   };
   const harness = new Harness(Object.assign(namespace, vars) as Vars);
-  const deliverers = new FakeDeliverers(harness.nodes);
-  late.deliverers = deliverers;
-  return { harness, deliverers };
+  const dispatchers = new FakeDispatchers(harness.nodes);
+  late.dispatchers = dispatchers;
+  return { harness, dispatchers };
 }

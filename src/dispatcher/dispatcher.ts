@@ -2,7 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import { isInUse } from "../protocol/http/scope.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { delivererPaths } from "../protocol/transport/deliverer.ts";
+import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { tenantShareOf } from "../protocol/transport/pace.ts";
 import { ownCalls } from "../routing/isolate.ts";
 import { backingOf } from "../routing/subscription-store.ts";
@@ -22,7 +22,7 @@ const ARMED = "armed";
  * Once `CLUSTER` names another cluster, it does nothing: it would deliver that cluster's wakes a second time. If the name comes
  * back, the next request starts its work again.
  */
-export class TimberlineDeliverer extends DurableObject<Env> {
+export class TimberlineDispatcher extends DurableObject<Env> {
   readonly #alarm: Alarm;
   #subscriptions: Subscriptions | null = null;
   #isRinging = false;
@@ -36,7 +36,7 @@ export class TimberlineDeliverer extends DurableObject<Env> {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    const erases = new URL(request.url).pathname === delivererPaths.erase;
+    const erases = new URL(request.url).pathname === dispatcherPaths.erase;
     if (erases && !this.#isInUse) return this.ctx.storage.deleteAll().then(() => new Response(null));
     if (erases || !this.#isInUse) return Response.json(null, { status: 503 });
     await this.#replaceLostAlarm();
