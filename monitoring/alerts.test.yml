@@ -32,7 +32,7 @@ tests:
       - { eval_time: 25m, alertname: TimberlineUnsteadyLeadership }
       - { eval_time: 50m, alertname: TimberlineSlowAppends }
       - { eval_time: 50m, alertname: TimberlineOverloaded }
-      - { eval_time: 50m, alertname: TimberlineGroupHasSplit }
+      - { eval_time: 50m, alertname: TimberlineShardHasSplit }
       - { eval_time: 50m, alertname: TimberlineStorageFillsUp }
       - { eval_time: 50m, alertname: TimberlineStorageAlmostFull }
       - { eval_time: 50m, alertname: TimberlineStorageFull }
@@ -74,23 +74,23 @@ tests:
               summary: Node 2 of main (enam) does not answer, so replace it if its region does not come back.
               runbook: docs/guides/incidents.md#a-member-is-down
 
-  - name: a group without a leader is not hidden by one that works, and node 1 of one group is not node 1 of another
+  - name: a shard without a leader is not hidden by one that works, and node 1 of one shard is not node 1 of another
     interval: 1m
     input_series:
-      - { series: 'timberline_node_up{cluster="main",group="0",node="1",region="weur"}', values: "1x40" }
-      - { series: 'timberline_node_leader{cluster="main",group="0",node="1",region="weur"}', values: "1x40" }
-      - { series: 'timberline_node_up{cluster="main",group="8",node="1",region="weur"}', values: "0x40" }
-      - { series: 'timberline_node_lag_entries{cluster="main",group="8",node="1",region="weur"}', values: "9000x40" }
-      - { series: 'timberline_node_peer_call_failures_total{cluster="main",group="8",node="2",region="enam",peer="1"}', values: "0+60x40" }
+      - { series: 'timberline_node_up{cluster="main",shard="0",node="1",region="weur"}', values: "1x40" }
+      - { series: 'timberline_node_leader{cluster="main",shard="0",node="1",region="weur"}', values: "1x40" }
+      - { series: 'timberline_node_up{cluster="main",shard="8",node="1",region="weur"}', values: "0x40" }
+      - { series: 'timberline_node_lag_entries{cluster="main",shard="8",node="1",region="weur"}', values: "9000x40" }
+      - { series: 'timberline_node_peer_call_failures_total{cluster="main",shard="8",node="2",region="enam",peer="1"}', values: "0+60x40" }
     alert_rule_test:
       - { eval_time: 35m, alertname: TimberlineMemberBehind }
       - { eval_time: 35m, alertname: TimberlineBrokenLink }
       - eval_time: 35m
         alertname: TimberlineNoLeader
         exp_alerts:
-          - exp_labels: { severity: critical, cluster: main, group: 8 }
+          - exp_labels: { severity: critical, cluster: main, shard: 8 }
             exp_annotations:
-              summary: The cluster main (group 8) has no leader and takes no appends, so bring back a majority of its members.
+              summary: The cluster main (shard 8) has no leader and takes no appends, so bring back a majority of its members.
               runbook: docs/guides/incidents.md#no-leader
 
   - name: a link is broken between nodes that work; calls to a dead node are no news
@@ -152,59 +152,59 @@ tests:
               summary: The storage of the cluster main is full and it refuses records, so trim or delete logs.
               runbook: docs/guides/incidents.md#storage-is-full
 
-  - name: the first split and a later one are told for a while, but not a new cluster or a group that was out of sight
+  - name: the first split and a later one are told for a while, but not a new cluster or a shard that was out of sight
     interval: 1m
     input_series:
       - { series: 'timberline_node_up{cluster="main",node="1",region="weur"}', values: "1x19 stale" }
-      - { series: 'timberline_node_up{cluster="main",group="0",node="1",region="weur"}', values: "_x20 1x70" }
-      - { series: 'timberline_groups{cluster="main"}', values: "_x20 2x29 3x40" }
-      - { series: 'timberline_node_up{cluster="new",group="0",node="1",region="weur"}', values: "_x20 1x70" }
-      - { series: 'timberline_groups{cluster="new"}', values: "_x20 8x14 4x4 8x50" }
+      - { series: 'timberline_node_up{cluster="main",shard="0",node="1",region="weur"}', values: "_x20 1x70" }
+      - { series: 'timberline_shards{cluster="main"}', values: "_x20 2x29 3x40" }
+      - { series: 'timberline_node_up{cluster="new",shard="0",node="1",region="weur"}', values: "_x20 1x70" }
+      - { series: 'timberline_shards{cluster="new"}', values: "_x20 8x14 4x4 8x50" }
     alert_rule_test:
       - eval_time: 25m
-        alertname: TimberlineGroupHasSplit
+        alertname: TimberlineShardHasSplit
         exp_alerts:
           - exp_labels: { severity: info, cluster: main }
             exp_annotations:
-              summary: A group of the cluster main has split, so see whether you expect the load and the cost of 2 groups.
-              runbook: docs/guides/incidents.md#a-group-has-split
-      - { eval_time: 45m, alertname: TimberlineGroupHasSplit }
+              summary: A shard of the cluster main has split, so see whether you expect the load and the cost of 2 shards.
+              runbook: docs/guides/incidents.md#a-shard-has-split
+      - { eval_time: 45m, alertname: TimberlineShardHasSplit }
       - eval_time: 52m
-        alertname: TimberlineGroupHasSplit
+        alertname: TimberlineShardHasSplit
         exp_alerts:
           - exp_labels: { severity: info, cluster: main }
             exp_annotations:
-              summary: A group of the cluster main has split, so see whether you expect the load and the cost of 3 groups.
-              runbook: docs/guides/incidents.md#a-group-has-split
+              summary: A shard of the cluster main has split, so see whether you expect the load and the cost of 3 shards.
+              runbook: docs/guides/incidents.md#a-shard-has-split
 
-  - name: a long copy is normal, but not a long founding, or a group that can't split
+  - name: a long copy is normal, but not a long founding, or a shard that can't split
     interval: 1m
     input_series:
-      - { series: 'timberline_group_split_step_seconds{cluster="main",group="0",into="2",step="copying"}', values: "0+60x30" }
-      - { series: 'timberline_group_split_step_seconds{cluster="main",group="4",into="6",step="founding"}', values: "0+60x30" }
-      - { series: 'timberline_group_overloaded{cluster="main",group="c",mark="load",reason="uneven"}', values: "1x30" }
-      - { series: 'timberline_group_overloaded{cluster="eu",group="0",mark="storage",reason="groups-max"}', values: "1x30" }
+      - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="0",into="2",step="copying"}', values: "0+60x30" }
+      - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="4",into="6",step="founding"}', values: "0+60x30" }
+      - { series: 'timberline_shard_overloaded{cluster="main",shard="c",mark="load",reason="uneven"}', values: "1x30" }
+      - { series: 'timberline_shard_overloaded{cluster="eu",shard="0",mark="storage",reason="shards-max"}', values: "1x30" }
     alert_rule_test:
       - { eval_time: 4m, alertname: TimberlineSplitIsStuck }
       - eval_time: 20m
         alertname: TimberlineSplitIsStuck
         exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, group: 4, into: 6, step: founding }
+          - exp_labels: { severity: warning, cluster: main, shard: 4, into: 6, step: founding }
             exp_annotations:
-              summary: The split of group 4 of main has been founding for 20m 0s, so see which node it waits for.
+              summary: The split of shard 4 of main has been founding for 20m 0s, so see which node it waits for.
               runbook: docs/guides/incidents.md#a-split-is-stuck
       - { eval_time: 10m, alertname: TimberlineCannotSplit }
       - eval_time: 20m
         alertname: TimberlineCannotSplit
         exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, group: c, mark: load, reason: uneven }
+          - exp_labels: { severity: warning, cluster: main, shard: c, mark: load, reason: uneven }
             exp_annotations:
-              summary: Group c of main is over its mark of load and does not split, so spread what its largest or busiest log gets over more logs.
-              runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
-          - exp_labels: { severity: warning, cluster: eu, group: 0, mark: storage, reason: groups-max }
+              summary: Shard c of main is over its mark of load and does not split, so spread what its largest or busiest log gets over more logs.
+              runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
+          - exp_labels: { severity: warning, cluster: eu, shard: 0, mark: storage, reason: shards-max }
             exp_annotations:
-              summary: Group 0 of eu is over its mark of storage and does not split, so put new logs into the cluster of another Worker.
-              runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
+              summary: Shard 0 of eu is over its mark of storage and does not split, so put new logs into the cluster of another Worker.
+              runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
 
   - name: a member is replaced
     interval: 1m

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. `summary` says what is wrong and what to do; `runbook` is a place in this repository.
-# The nodes of a cluster with several Raft groups have the label `group`. Each group has its own leader and its own node 1.
+# The nodes of a cluster with several shards have the label `shard`. Each shard has its own leader and its own node 1.
 groups:
   - name: timberline
     rules:
@@ -12,11 +12,11 @@ groups:
           runbook: docs/guides/incidents.md#no-metrics
 
       - alert: TimberlineNoLeader
-        expr: count by (cluster, group) (timberline_node_up) unless on (cluster, group) timberline_node_leader == 1
+        expr: count by (cluster, shard) (timberline_node_up) unless on (cluster, shard) timberline_node_leader == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has no leader and takes no appends, so bring back a majority of its members.
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has no leader and takes no appends, so bring back a majority of its members.
           runbook: docs/guides/incidents.md#no-leader
 
       - alert: TimberlineMemberDown
@@ -24,76 +24,76 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} ({{ $labels.region }}) does not answer, so replace it if its region does not come back.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} ({{ $labels.region }}) does not answer, so replace it if its region does not come back.
           runbook: docs/guides/incidents.md#a-member-is-down
 
       - alert: TimberlineMemberBehind
-        expr: timberline_node_lag_entries > 5000 and on (cluster, group, node) timberline_node_up == 1
+        expr: timberline_node_lag_entries > 5000 and on (cluster, shard, node) timberline_node_up == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} lacks {{ $value }} entries and does not catch up, so replace it if the lag grows.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} lacks {{ $value }} entries and does not catch up, so replace it if the lag grows.
           runbook: docs/guides/incidents.md#a-member-is-down
 
       - alert: TimberlineBrokenLink
         expr: |
-          sum by (cluster, group, node, peer) (increase(timberline_node_peer_call_failures_total[10m])) > 20
-          and on (cluster, group, peer) label_replace(timberline_node_up == 1, "peer", "$1", "node", "(.*)")
+          sum by (cluster, shard, node, peer) (increase(timberline_node_peer_call_failures_total[10m])) > 20
+          and on (cluster, shard, peer) label_replace(timberline_node_up == 1, "peer", "$1", "node", "(.*)")
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} loses calls to node {{ $labels.peer }}, which works, so move leadership to a better connected node.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} loses calls to node {{ $labels.peer }}, which works, so move leadership to a better connected node.
           runbook: docs/guides/incidents.md#leadership-is-not-steady
 
       - alert: TimberlineUnsteadyLeadership
-        expr: max by (cluster, group) (increase(timberline_node_leader_changes_total[30m])) > 4
+        expr: max by (cluster, shard) (increase(timberline_node_leader_changes_total[30m])) > 4
         labels: { severity: warning }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} changed its leader {{ $value | printf "%.0f" }} times in half an hour, so look for a node that crashes or has a bad connection.
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} changed its leader {{ $value | printf "%.0f" }} times in half an hour, so look for a node that crashes or has a bad connection.
           runbook: docs/guides/incidents.md#leadership-is-not-steady
 
       - alert: TimberlineSlowAppends
-        expr: histogram_quantile(0.99, sum by (cluster, group, le) (rate(timberline_node_append_duration_seconds_bucket[5m]))) > 1
+        expr: histogram_quantile(0.99, sum by (cluster, shard, le) (rate(timberline_node_append_duration_seconds_bucket[5m]))) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One of 100 appends to {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} takes {{ $value | humanizeDuration }} or longer, so see which member is slow or how large the load is.
+          summary: One of 100 appends to {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} takes {{ $value | humanizeDuration }} or longer, so see which member is slow or how large the load is.
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
       - alert: TimberlineOverloaded
-        expr: sum by (cluster, group, reason) (rate(timberline_node_failures_total{reason=~"busy|too-many-requests|too-many-readers"}[5m])) > 0.1
+        expr: sum by (cluster, shard, reason) (rate(timberline_node_failures_total{reason=~"busy|too-many-requests|too-many-readers"}[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} refuses requests ({{ $labels.reason }}), so send less, send larger batches, or move logs to another Worker.
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses requests ({{ $labels.reason }}), so send less, send larger batches, or move logs to another Worker.
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
-      # A cluster with one group has no `timberline_groups`, so it counts as 1 if its nodes were there.
-      - alert: TimberlineGroupHasSplit
+      # A cluster with one shard has no `timberline_shards`, so it counts as 1 if its nodes were there.
+      - alert: TimberlineShardHasSplit
         expr: |
-          max by (cluster) (timberline_groups)
-          > (max by (cluster) (max_over_time(timberline_groups[1h] offset 15m)) or group by (cluster) (timberline_node_up offset 15m))
+          max by (cluster) (timberline_shards)
+          > (max by (cluster) (max_over_time(timberline_shards[1h] offset 15m)) or group by (cluster) (timberline_node_up offset 15m))
         labels: { severity: info }
         annotations:
-          summary: A group of the cluster {{ $labels.cluster }} has split, so see whether you expect the load and the cost of {{ $value }} groups.
-          runbook: docs/guides/incidents.md#a-group-has-split
+          summary: A shard of the cluster {{ $labels.cluster }} has split, so see whether you expect the load and the cost of {{ $value }} shards.
+          runbook: docs/guides/incidents.md#a-shard-has-split
 
       - alert: TimberlineSplitIsStuck
-        expr: timberline_group_split_step_seconds{step="founding"} > 60 or timberline_group_split_step_seconds{step=~"copying|clearing"} > 3600
+        expr: timberline_shard_split_step_seconds{step="founding"} > 60 or timberline_shard_split_step_seconds{step=~"copying|clearing"} > 3600
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The split of group {{ $labels.group }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
+          summary: The split of shard {{ $labels.shard }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
           runbook: docs/guides/incidents.md#a-split-is-stuck
 
 
       - alert: TimberlineCannotSplit
-        expr: timberline_group_overloaded == 1
+        expr: timberline_shard_overloaded == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Group {{ $labels.group }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
-          runbook: docs/guides/incidents.md#an-overloaded-group-does-not-split
+          summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
+          runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
 
       - alert: TimberlineSubscriptionFails
         expr: time() - timberline_subscription_failing_since_timestamp_seconds > 600
@@ -122,21 +122,21 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, so trim or delete logs.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, so trim or delete logs.
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineStorageAlmostFull
         expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.95
         labels: { severity: critical }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, and at 100 % the cluster takes no more records, so trim or delete logs now.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has used {{ $value | humanizePercentage }} of its storage, and at 100 % the cluster takes no more records, so trim or delete logs now.
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineStorageFull
-        expr: max by (cluster, group) (timberline_node_storage_full) > 0
+        expr: max by (cluster, shard) (timberline_node_storage_full) > 0
         labels: { severity: critical }
         annotations:
-          summary: The storage of the cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} is full and it refuses records, so trim or delete logs.
+          summary: The storage of the cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is full and it refuses records, so trim or delete logs.
           runbook: docs/guides/incidents.md#storage-is-full
 
       - alert: TimberlineArchiveFails
@@ -151,12 +151,12 @@ groups:
         expr: increase(timberline_replacements_total[1h]) > 0
         labels: { severity: info }
         annotations:
-          summary: The cluster {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} has replaced a damaged or empty node by itself, so look at the Worker's log if that happens often.
+          summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has replaced a damaged or empty node by itself, so look at the Worker's log if that happens often.
           runbook: docs/guides/incidents.md#a-member-was-replaced
 
       - alert: TimberlineDamagedEntries
         expr: increase(timberline_node_corrupt_entries_total[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.group }} (group {{ . }}){{ end }} received damaged entries and dropped them, so replace the leader that sent them if it happens again.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} received damaged entries and dropped them, so replace the leader that sent them if it happens again.
           runbook: docs/guides/incidents.md#a-member-was-replaced

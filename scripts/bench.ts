@@ -1,10 +1,10 @@
 import { choiceOf, contenderNames, withYardsticks, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
-import { printGroups } from "./bench/commands/groups.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
 import { kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
+import { printShards } from "./bench/commands/shards.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -23,7 +23,7 @@ changes each of the two, but hardly their ratio.
   --keep              The same, into the file of the repository that --check compares with, and into the charts of README.md
   --check             Compares only the processor times with those that the repository keeps; exits with 1 if one is higher
   --regions           Measures latencies and pauses between distant regions instead: see below
-  --groups COUNTS     Measures instead how groups divide the work of appends to 1,000 logs: --groups 1,4,16
+  --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
   --help              Show this
@@ -60,7 +60,7 @@ await runProgram(USAGE, async () => {
       kinds: { type: "string", default: "" },
       from: { type: "string" },
       trace: { type: "boolean", default: false },
-      groups: { type: "string" },
+      shards: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -70,7 +70,7 @@ await runProgram(USAGE, async () => {
   if (values.regions) return printRegions({ ...values, seconds: asked });
   const seconds = values.quick ? 1 : (asked ?? 2);
   if (values.memory) return printMemory();
-  if (values.groups !== undefined) return printGroups(values.groups.split(","), seconds);
+  if (values.shards !== undefined) return printShards(values.shards.split(","), seconds);
   if (values.profile !== undefined) return printProfile(values.profile, seconds);
   const choice = choiceOf(values.only);
   warnIfBusy();

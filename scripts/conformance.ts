@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { groupsMax } from "../src/core/log/slot.ts";
+import { shardsMax } from "../src/core/log/slot.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
 import { attempt, currentLeader, moveLeadership, Platform } from "../src/tools/local/requests.ts";
-import { groupsNow, widestOf } from "../test/chaos/world/groups.ts";
-import { groupsOption, parseCommandLine, runProgram, UsageError, urlOption } from "./options.ts";
+import { shardsNow, widestOf } from "../test/chaos/world/shards.ts";
+import { parseCommandLine, runProgram, shardsOption, UsageError, urlOption } from "./options.ts";
 
 const SUITE = "test/conformance/conformance.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -23,8 +23,8 @@ Runs the public suite of the Durable Streams protocol against a new local cluste
 how many of its tests passed. Exits with 1 if one failed.
 
   --disturb     Moves leadership to another node every two seconds
-  --groups N    The cluster has N Raft groups (default 1). --disturb reaches only the first
-  --splits      Splits a group every two seconds, until there are ${groupsMax}
+  --shards N    The cluster has N shards (default 1). --disturb reaches only the first
+  --splits      Splits a shard every two seconds, until there are ${shardsMax}
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
   --help        Show this`;
 
@@ -32,27 +32,27 @@ await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
       disturb: { type: "boolean", default: false },
-      groups: { type: "string", default: "1" },
+      shards: { type: "string", default: "1" },
       splits: { type: "boolean", default: false },
       url: { type: "string" },
     },
   });
   if (values.url !== undefined) {
-    if (values.disturb || values.splits || values.groups !== "1")
-      throw new UsageError("--disturb, --splits and --groups work only with the local cluster");
+    if (values.disturb || values.splits || values.shards !== "1")
+      throw new UsageError("--disturb, --splits and --shards work only with the local cluster");
     await runSuite(urlOption(values.url));
     return;
   }
-  if (values.splits && values.groups === String(groupsMax))
-    throw new UsageError(`--splits needs fewer than ${groupsMax} groups`);
-  const vars = { GROUPS: String(groupsOption(values.groups)) };
+  if (values.splits && values.shards === String(shardsMax))
+    throw new UsageError(`--splits needs fewer than ${shardsMax} shards`);
+  const vars = { SHARDS: String(shardsOption(values.shards)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
     const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars };
     await withCluster(options, async ({ url }) => {
       await runDisturbed(url, [
         ...(values.disturb ? [moveLeader] : []),
-        ...(values.splits ? [splitGroups] : []),
+        ...(values.splits ? [splitShards] : []),
       ]);
       const broken = Object.keys((await new Platform(url).usage()).refused);
       if (broken.length > 0) throw new Error(`Rules of Cloudflare were broken: ${broken.join(", ")}`);
@@ -103,14 +103,14 @@ async function moveLeader(url: string, over: AbortSignal): Promise<string> {
   return `Leadership moved ${moves} times`;
 }
 
-/** Splits the widest group again and again. A group refuses while its last split is not complete. Throws if none has split. */
-async function splitGroups(url: string, over: AbortSignal): Promise<string> {
-  const first = await groupsNow(url);
-  let groups = first;
-  while (groups.length < groupsMax && (await isDue(over))) {
-    groups = await groupsNow(url);
-    await attempt(new URL(`/v1/cluster/groups/${widestOf(groups).id}/splits`, url), { method: "POST" }, over);
+/** Splits the widest shard again and again. A shard refuses while its last split is not complete. Throws if none has split. */
+async function splitShards(url: string, over: AbortSignal): Promise<string> {
+  const first = await shardsNow(url);
+  let shards = first;
+  while (shards.length < shardsMax && (await isDue(over))) {
+    shards = await shardsNow(url);
+    await attempt(new URL(`/v1/cluster/shards/${widestOf(shards).id}/splits`, url), { method: "POST" }, over);
   }
-  if (groups.length === first.length) throw new Error("No group has split");
-  return `Groups split ${groups.length - first.length} times`;
+  if (shards.length === first.length) throw new Error("No shard has split");
+  return `Shards split ${shards.length - first.length} times`;
 }

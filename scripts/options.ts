@@ -1,5 +1,5 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
-import { groupCounts } from "../src/core/log/slot.ts";
+import { shardCounts } from "../src/core/log/slot.ts";
 import { describeError } from "../src/tools/cli/failure.ts";
 
 /** The command line was wrong; the message, which is for people, says why. */
@@ -45,9 +45,9 @@ export async function runProgram(usage: string, main: () => Promise<void>): Prom
   }
 }
 
-/** The value of `--groups`. Throws `UsageError`. */
-export function groupsOption(text: string): number {
-  const groups = groupCounts.find((count) => String(count) === text);
-  if (groups !== undefined) return groups;
-  throw new UsageError(`--groups takes one of ${groupCounts.join(", ")}, not "${text}"`);
+/** The value of `--shards`. Throws `UsageError`. */
+export function shardsOption(text: string): number {
+  const shards = shardCounts.find((count) => String(count) === text);
+  if (shards !== undefined) return shards;
+  throw new UsageError(`--shards takes one of ${shardCounts.join(", ")}, not "${text}"`);
 }

@@ -88,12 +88,12 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   "A cluster": [
     ["nodes; an odd number when the cluster is made", count(NODES_MAX), "cluster-size"],
     [
-      'storage of a group with `PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
+      'storage of a shard with `PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
       `${storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
     [
-      "storage of a group on the free plan, with a reserve of a quarter; less if the cluster has more than five nodes",
+      "storage of a shard on the free plan, with a reserve of a quarter; less if the cluster has more than five nodes",
       `${optionsFrom({ PLAN: "free" }).storageBytesMax / 1e9} GB`,
       "storage-full",
     ],

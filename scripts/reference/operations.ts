@@ -17,7 +17,7 @@ const webhook = "the address of your webhook";
  */
 const notRun: readonly string[] = [
   ...["claimWake", "answerWake", "acknowledgeWake", "releaseWake"],
-  ...["splitGroup", "cancelSplit", "purgeCluster", "listProblems", "describeProblem"],
+  ...["splitShard", "cancelSplit", "purgeCluster", "listProblems", "describeProblem"],
 ];
 
 /** Any request may have them, so docs/reference/http.md describes them once. */

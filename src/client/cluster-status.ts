@@ -4,8 +4,8 @@ export interface ClusterStatus {
   readonly name: string;
   /** Only if it has one: its Durable Objects run and store their data only there. */
   readonly jurisdiction?: "eu" | "us" | undefined;
-  /** Only with several groups: the group whose nodes this status shows. */
-  readonly group?: string | undefined;
+  /** Only with several shards: the shard whose nodes this status shows. */
+  readonly shard?: string | undefined;
   /** The node that leads in the newest term, if one reports that. */
   readonly leader: number | null;
   /** The newest term that a member knows. */
@@ -16,12 +16,12 @@ export interface ClusterStatus {
   readonly asleep: boolean;
   /** The leader refuses records and logs, because a member has no room for them. */
   readonly storageFull: boolean;
-  /** Only if all nodes have lost their storage. The group never serves again. */
+  /** Only if all nodes have lost their storage. The shard never serves again. */
   readonly storageLost?: true | undefined;
   /** Only while a split is under way. */
-  readonly split?: GroupSplit | undefined;
-  /** Only if the group has been over a mark for minutes, and does not split by itself. */
-  readonly overload?: GroupOverload | undefined;
+  readonly split?: ShardSplit | undefined;
+  /** Only if the shard has been over a mark for minutes, and does not split by itself. */
+  readonly overload?: ShardOverload | undefined;
   /** The limit that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
   /** Subscriptions that need attention, the worst first, at most ten in each state. Null: their Durable Object did not answer. */
@@ -41,12 +41,12 @@ export interface ClusterStatus {
   } | null;
   /** The state of each member. */
   readonly members: readonly ClusterMember[];
-  /** Only with several groups, and if no group was named: a summary of each group. */
-  readonly groups?: readonly GroupSummary[] | undefined;
+  /** Only with several shards, and if no shard was named: a summary of each shard. */
+  readonly shards?: readonly ShardSummary[] | undefined;
 }
 
-/** One of the Raft groups of a cluster. Each group has its own leader and its own nodes. */
-export interface GroupSummary
+/** One of the shards of a cluster. Each shard has its own leader and its own nodes. */
+export interface ShardSummary
   extends Pick<
     ClusterStatus,
     | "leader"
@@ -59,24 +59,24 @@ export interface GroupSummary
     | "overload"
     | "configuration"
   > {
-  /** The group's id: one to four hexadecimal digits, such as `8` or `c`. The first group is `0`. */
+  /** The shard's id: one to four hexadecimal digits, such as `8` or `c`. The first shard is `0`. */
   readonly id: string;
   /** Its members, with only the facts that can show trouble. */
   readonly members: readonly ClusterMember[];
 }
 
 /** A split that is under way. */
-export interface GroupSplit {
-  /** The id of the new group. That group shows its own `clearing` too. */
+export interface ShardSplit {
+  /** The id of the new shard. That shard shows its own `clearing` too. */
   readonly into: string;
   /**
-   * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group
-   * deletes its copies of the other group's logs.
+   * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the shard
+   * deletes its copies of the other shard's logs.
    */
   readonly step: "copying" | "founding" | "clearing";
   /** The time since the split's last step, ms. */
   readonly stepMs: number;
-  /** The nodes of the new group that the leader waits for. */
+  /** The nodes of the new shard that the leader waits for. */
   readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
 }
 
@@ -92,12 +92,12 @@ export interface UnhealthySubscription {
   readonly durationMs: number;
 }
 
-/** Why a group does not split by itself, although it needs relief. */
-export interface GroupOverload {
+/** Why a shard does not split by itself, although it needs relief. */
+export interface ShardOverload {
   /** `load`: more than 300 writes a second. `storage`: half of it is used. */
   readonly mark: "load" | "storage";
-  /** `uneven`: a split would not help, as with one busy log. `groups-max`: the group is as small as a group can be. */
-  readonly reason: "uneven" | "groups-max";
+  /** `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard can be. */
+  readonly reason: "uneven" | "shards-max";
 }
 
 /** A member, as it and the leader report it. What is not known is left out. */

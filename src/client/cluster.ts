@@ -34,24 +34,24 @@ export interface Leadership {
 
 /** A split that has begun. */
 export interface SplitPlanned {
-  /** The id of the new group. */
+  /** The id of the new shard. */
   readonly into: string;
 }
 
 /** What a purge has erased. After a failed attempt, it is only the rest. */
 export interface Purged {
-  /** The ids of the groups that had nodes. */
-  readonly groups: readonly string[];
+  /** The ids of the shards that had nodes. */
+  readonly shards: readonly string[];
   /** How many nodes were erased. */
   readonly nodes: number;
   /** How many objects were deleted from the archive. */
   readonly volumes: number;
 }
 
-/** The options of a request about the nodes of one group. */
-export interface InGroup extends Signalled {
-  /** Only for a cluster with several groups: the group's id, as the status lists it. @default the first group */
-  readonly group?: string | undefined;
+/** The options of a request about the nodes of one shard. */
+export interface InShard extends Signalled {
+  /** Only for a cluster with several shards: the shard's id, as the status lists it. @default the first shard */
+  readonly shard?: string | undefined;
 }
 
 /**
@@ -66,16 +66,16 @@ export class Cluster {
 
   /**
    * The state of the cluster and of each member. It does not wake the cluster.
-   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000. `group`: only
-   * this group is asked. Without it, a cluster with several groups shows its first group, and a summary of each in `groups`.
+   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000. `shard`: only
+   * this shard is asked. Without it, a cluster with several shards shows its first shard, and a summary of each in `shards`.
    * @example const { leader, members } = await cluster.status();
    */
   status({
     timeoutMs,
-    group,
+    shard,
     signal,
-  }: InGroup & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
-    return this.#connection.ask("GET", "cluster", { query: { timeout_ms: timeoutMs, group }, signal });
+  }: InShard & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
+    return this.#connection.ask("GET", "cluster", { query: { timeout_ms: timeoutMs, shard }, signal });
   }
 
   /**
@@ -115,11 +115,11 @@ export class Cluster {
    * Adds, removes or replaces members while the cluster serves. New members first receive the log.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
-  changeMembers(change: MembersChange, { group, signal }: InGroup = {}): Promise<MembersChanged> {
+  changeMembers(change: MembersChange, { shard, signal }: InShard = {}): Promise<MembersChanged> {
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
     return this.#connection.ask("POST", "cluster/members", {
-      query: { group },
+      query: { shard },
       json,
       signal,
       isRepeatable,
@@ -130,9 +130,9 @@ export class Cluster {
    * Makes a member the leader. Nothing is lost; appends wait for a moment.
    * @example await cluster.transfer(2);
    */
-  transfer(node: number, { group, signal }: InGroup = {}): Promise<Leadership> {
+  transfer(node: number, { shard, signal }: InShard = {}): Promise<Leadership> {
     return this.#connection.ask("POST", "cluster/leader", {
-      query: { group },
+      query: { shard },
       json: { node },
       signal,
       isRepeatable: true,
@@ -140,22 +140,22 @@ export class Cluster {
   }
 
   /**
-   * Begins to move about half of a group's logs to a new group, while the cluster serves. The split goes on by itself, and the
-   * status shows it as `split`. **Groups never join again.** The problem `split-refused` says what is in the way.
+   * Begins to move about half of a shard's logs to a new shard, while the cluster serves. The split goes on by itself, and the
+   * status shows it as `split`. **Shards never join again.** The problem `split-refused` says what is in the way.
    * @example const { into } = await cluster.split();
    */
-  split({ group = "0", signal }: InGroup = {}): Promise<SplitPlanned> {
-    return this.#connection.ask("POST", this.#splits(group), { json: {}, signal });
+  split({ shard = "0", signal }: InShard = {}): Promise<SplitPlanned> {
+    return this.#connection.ask("POST", this.#splits(shard), { json: {}, signal });
   }
 
   /**
    * Cancels a split while its step is `copying`. Later it throws the problem `split-refused`.
-   * @param into the id of the new group
-   * @param options `group`: the group that splits.
+   * @param into the id of the new shard
+   * @param options `shard`: the shard that splits.
    * @example await cluster.cancelSplit("8");
    */
-  async cancelSplit(into: string, { group = "0", signal }: InGroup = {}): Promise<void> {
-    const path = `${this.#splits(group)}/${encodeURIComponent(into)}`;
+  async cancelSplit(into: string, { shard = "0", signal }: InShard = {}): Promise<void> {
+    const path = `${this.#splits(shard)}/${encodeURIComponent(into)}`;
     await this.#connection.ask("DELETE", path, { signal, isRepeatable: true });
   }
 
@@ -169,8 +169,8 @@ export class Cluster {
     return this.#connection.ask("POST", "cluster/purge", question);
   }
 
-  #splits(group: string): string {
-    return `cluster/groups/${encodeURIComponent(group)}/splits`;
+  #splits(shard: string): string {
+    return `cluster/shards/${encodeURIComponent(shard)}/splits`;
   }
 }
 

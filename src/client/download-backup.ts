@@ -1,6 +1,6 @@
 import { BackupError, framesOf } from "../core/backup/frames.ts";
-import { continues, decodePart, type Part, type Position, type WholeGroup } from "../core/backup/parts.ts";
-import { groupIdAt } from "../core/log/slot.ts";
+import { continues, decodePart, type Part, type Position, type WholeShard } from "../core/backup/parts.ts";
+import { shardIdAt } from "../core/log/slot.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { failureIn, unreachable } from "./failure.ts";
@@ -21,9 +21,9 @@ export interface Destination {
 
 /** What to download, and who follows the progress. */
 interface DownloadOptions {
-  /** Read groups without a leader too, from a surviving node. */
+  /** Read shards without a leader too, from a surviving node. */
   readonly salvage?: boolean;
-  /** `done` of about `total` entries are downloaded. Groups that have not begun are not counted. */
+  /** `done` of about `total` entries are downloaded. Shards that have not begun are not counted. */
   onProgress?(done: number, total: number): void;
   /** Called when the answer broke off, before the cluster is asked again. */
   onLost?(error: unknown): Promise<void>;
@@ -32,30 +32,30 @@ interface DownloadOptions {
 interface Received {
   readonly payload: Uint8Array;
   readonly part: Part;
-  /** About how many entries the group has. */
+  /** About how many entries the shard has. */
   readonly total: number;
 }
 
 /**
- * Downloads a backup to its end, one group after the other, even if connections are lost. Throws
+ * Downloads a backup to its end, one shard after the other, even if connections are lost. Throws
  * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
  */
 export async function download(
   connection: Connection,
   destination: Destination,
   options: DownloadOptions = {},
-): Promise<readonly WholeGroup[]> {
-  while (!destination.position.isWhole) await downloadGroup(connection, destination, options);
-  return destination.position.groups;
+): Promise<readonly WholeShard[]> {
+  while (!destination.position.isWhole) await downloadShard(connection, destination, options);
+  return destination.position.shards;
 }
 
-async function downloadGroup(
+async function downloadShard(
   connection: Connection,
   destination: Destination,
   options: DownloadOptions,
 ): Promise<void> {
   const { position } = destination;
-  const before = position.groups.reduce((sum, { end }) => sum + end.index, 0);
+  const before = position.shards.reduce((sum, { end }) => sum + end.index, 0);
   for (let attempt = 1; ; attempt += 1) {
     const { after } = position;
     let lost: unknown;
@@ -98,7 +98,7 @@ async function* received(
   } catch (error) {
     // The cluster was asked to continue beyond its end.
     const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
-    if (isBeyond || isProblem(error, "group-not-found")) throw beganAsAnother();
+    if (isBeyond || isProblem(error, "shard-not-found")) throw beganAsAnother();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
     const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
@@ -127,7 +127,7 @@ async function* answered(
   const path = "cluster/backup";
   const call = {
     path,
-    query: { after, group: slot === 0 ? undefined : groupIdAt(slot), salvage: salvage ? "true" : undefined },
+    query: { after, shard: slot === 0 ? undefined : shardIdAt(slot), salvage: salvage ? "true" : undefined },
   };
   const request = connection.requestOf(call, await connection.token());
   let timer = listen();

@@ -6,7 +6,7 @@ export type { Appended, AppendOptions } from "./appending.ts";
 export type { Place } from "./backlog.ts";
 export type {
   Cluster,
-  InGroup,
+  InShard,
   Leadership,
   Limits,
   MembersChange,
@@ -20,11 +20,11 @@ export type {
   ClusterConfiguration,
   ClusterMember,
   ClusterStatus,
-  GroupOverload,
-  GroupSplit,
-  GroupSummary,
   MemberReplacement,
   Region,
+  ShardOverload,
+  ShardSplit,
+  ShardSummary,
   UnhealthySubscription,
 } from "./cluster-status.ts";
 export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";

@@ -1,7 +1,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
-import { groupsIn, healthOf, lacksMajority } from "../client/wording/health.ts";
+import { healthOf, lacksMajority, shardsIn } from "../client/wording/health.ts";
 import { type Asked, useAnswer, usePace } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
@@ -18,11 +18,11 @@ const lateMs = 5_000;
 interface ClusterNow extends Asked<ClusterStatus> {
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
-  /** No leader confirms what a node has, in at least one group, so there may be newer records. False if that is not known. */
+  /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
   readonly isLeaderless: boolean;
-  /** The id of the group whose nodes the views show. */
-  readonly group: string;
-  readonly chooseGroup: (id: string) => void;
+  /** The id of the shard whose nodes the views show. */
+  readonly shard: string;
+  readonly chooseShard: (id: string) => void;
 }
 
 const Now = createContext<ClusterNow | null>(null);
@@ -49,7 +49,7 @@ export function ClusterWatch({ everyMs, children }: WatchProps) {
   );
   const { value: status, error } = asked;
   const [isOld, setOld] = useState(false);
-  const [group, chooseGroup] = useState("0");
+  const [shard, chooseShard] = useState("0");
   const paceMs = usePace(everyMs);
   useEffect(() => {
     setOld(false);
@@ -58,25 +58,25 @@ export function ClusterWatch({ everyMs, children }: WatchProps) {
   }, [status, paceMs]);
   const isCurrent = status !== undefined && error === undefined && silentSince === null && !isOld;
   const isLeaderless =
-    isCurrent && (groupsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
+    isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
   return (
-    <Now.Provider value={{ ...asked, isCurrent, isLeaderless, group, chooseGroup }}>{children}</Now.Provider>
+    <Now.Provider value={{ ...asked, isCurrent, isLeaderless, shard, chooseShard }}>{children}</Now.Provider>
   );
 }
 
-/** Chooses the group whose nodes the views show, if the cluster has several. */
-export function GroupChoice() {
-  const { value: status, group, chooseGroup } = useClusterNow();
-  if (status?.groups === undefined) return null;
+/** Chooses the shard whose nodes the views show, if the cluster has several. */
+export function ShardChoice() {
+  const { value: status, shard, chooseShard } = useClusterNow();
+  if (status?.shards === undefined) return null;
   return (
     <select
-      aria-label="Group"
-      value={group}
-      onChange={({ currentTarget }) => chooseGroup(currentTarget.value)}
+      aria-label="Shard"
+      value={shard}
+      onChange={({ currentTarget }) => chooseShard(currentTarget.value)}
     >
-      {status.groups.map(({ id }) => (
+      {status.shards.map(({ id }) => (
         <option key={id} value={id}>
-          Group {id}
+          Shard {id}
         </option>
       ))}
     </select>
@@ -84,14 +84,14 @@ export function GroupChoice() {
 }
 
 interface VerdictProps {
-  /** Elections of the last minute in the chosen group, if the view counts them. With this, the verdict is shown even if all is well. */
+  /** Elections of the last minute in the chosen shard, if the view counts them. With this, the verdict is shown even if all is well. */
   readonly elections?: number;
 }
 
 /** How the cluster is, and what to do. It says nothing that may no longer be true. */
 export function Verdict({ elections }: VerdictProps) {
   const { silentSince } = useSession();
-  const { value: status, isCurrent, isLeaderless, group } = useClusterNow();
+  const { value: status, isCurrent, isLeaderless, shard } = useClusterNow();
   if (silentSince !== null)
     return (
       <p role="alert" class="notice bad">
@@ -99,7 +99,7 @@ export function Verdict({ elections }: VerdictProps) {
       </p>
     );
   if (!isCurrent || status === undefined) return null;
-  const { level, text } = healthOf(status.groups ? { ...status, group } : status, elections);
+  const { level, text } = healthOf(status.shards ? { ...status, shard } : status, elections);
   if (elections === undefined && level !== "down") return null;
   const parts = text.split("`");
   return (

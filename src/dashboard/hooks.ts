@@ -87,23 +87,23 @@ export interface Look<T> {
 
 /**
  * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such history, so a view
- * that is opened again continues it. A history is about one group, and begins again for another.
+ * that is opened again continues it. A history is about one shard, and begins again for another.
  */
 export function historyHook<T, H>(
   add: (history: readonly H[], before: Look<T>, now: Look<T>) => readonly H[],
 ) {
   const kept = new WeakMap<
     Timberline,
-    { readonly history: readonly H[]; readonly last: Look<T>; readonly group: string }
+    { readonly history: readonly H[]; readonly last: Look<T>; readonly shard: string }
   >();
-  return (answer: T | undefined, group = "0"): readonly H[] => {
+  return (answer: T | undefined, shard = "0"): readonly H[] => {
     const { client } = useSession();
     const before = kept.get(client);
-    const { history = [], last } = before?.group === group ? before : {};
+    const { history = [], last } = before?.shard === shard ? before : {};
     if (answer === undefined || answer === last?.value) return history;
     const now = { value: answer, at: Date.now() };
     const next = last ? add(history, last, now) : history;
-    kept.set(client, { history: next, last: now, group });
+    kept.set(client, { history: next, last: now, shard });
     return next;
   };
 }

@@ -188,7 +188,7 @@ export class Registry {
     if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
   }
 
-  /** Makes sure that a look with a gap is repeated. The group may have reported its news already, and will not do so again. */
+  /** Makes sure that a look with a gap is repeated. The shard may have reported its news already, and will not do so again. */
   lookAgain(id: string): void {
     const known = this.find(id);
     known?.missed(this.#around.now() + gapMs);

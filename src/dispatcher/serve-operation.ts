@@ -109,7 +109,7 @@ export class Operations {
     const quotas = await this.#quotasOf(creation);
     this.#assertRoom(creation, quotas);
     const { links, lacksRoom } = await this.#firstLinks(creation);
-    await this.#markGroups(prefix);
+    await this.#markShards(prefix);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
     this.#assertRoom(creation, quotas);
@@ -124,12 +124,12 @@ export class Operations {
     return subscription;
   }
 
-  /** Makes all groups report their changes. That comes before the write, so no crash can leave a subscription that misses a group. */
-  #markGroups(tenant: string): Promise<void> {
+  /** Makes all shards report their changes. That comes before the write, so no crash can leave a subscription that misses a shard. */
+  #markShards(tenant: string): Promise<void> {
     const { backing, pace } = this.#parts;
-    const { length } = backing.groups;
+    const { length } = backing.shards;
     if (length > 1) pace.charge(tenant, (length - 1) * costMs.request);
-    return this.#store.markGroups();
+    return this.#store.markShards();
   }
 
   async #quotasOf({ prefix, limits, isOnBehalf }: Creation): Promise<readonly Quota[]> {

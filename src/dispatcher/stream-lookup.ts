@@ -13,17 +13,17 @@ import type { Subscription, SubscriptionConfiguration } from "../protocol/subscr
 import { costMs, type Pace, resultCostMs } from "../protocol/transport/pace.ts";
 import type { Names } from "../protocol/transport/requests.ts";
 import { inEach } from "../routing/visit.ts";
-import type { GroupReader } from "./group-reader.ts";
 import type { ChangedLogs } from "./known.ts";
 import type { Registry } from "./registry.ts";
+import type { ShardReader } from "./shard-reader.ts";
 
 const namesMax = 1_000;
 const endsMax = 1_000;
 
-/** The problem of a group that did not answer, if there is one. */
+/** The problem of a shard that did not answer, if there is one. */
 type Failed = Promise<Problem | undefined>;
 
-/** The matching streams of the groups that have answered. */
+/** The matching streams of the shards that have answered. */
 interface Matches {
   readonly paths: readonly string[];
   readonly problem?: Problem | undefined;
@@ -31,11 +31,11 @@ interface Matches {
 
 /** Looks up the streams of one cluster for its subscriptions, and charges their tenants for it. */
 export class StreamLookup {
-  readonly #reader: GroupReader;
+  readonly #reader: ShardReader;
   readonly #pace: Pace;
   readonly #registry: Registry;
 
-  constructor(reader: GroupReader, pace: Pace, registry: Registry) {
+  constructor(reader: ShardReader, pace: Pace, registry: Registry) {
     this.#reader = reader;
     this.#pace = pace;
     this.#registry = registry;
@@ -43,7 +43,7 @@ export class StreamLookup {
 
   /**
    * The bounds of these streams. `tenant` pays for each stream, even a missing one. Reading them does not renew a time to live.
-   * Throws if a stream may be in a group that does not answer.
+   * Throws if a stream may be in a shard that does not answer.
    */
   async ends(tenant: string, paths: readonly string[]): Promise<EndsByPath> {
     const { ends, gap } = await this.#ends(tenant, paths);
@@ -52,21 +52,21 @@ export class StreamLookup {
   }
 
   /**
-   * Asks the group of each name. A fork lives with its source, and a split may have moved any stream. So then the other groups are
-   * asked for the missing names, also the groups that the answers have named.
+   * Asks the shard of each name. A fork lives with its source, and a split may have moved any stream. So then the other shards are
+   * asked for the missing names, also the shards that the answers have named.
    */
   async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
-    const { groups } = this.#reader;
+    const { shards } = this.#reader;
     const ends = new Map<string, StreamEnds>();
-    const homeOf = (slot: number) => groups.findLast((group) => group <= slot);
-    const homes = paths.map((path) => (groups.length === 1 ? 0 : homeOf(slotOf(path))));
-    const atHome = await this.#inEachGroup((group) => {
-      const names = paths.filter((_, at) => homes[at] === group);
-      return this.#addEnds(tenant, names, group, ends);
+    const homeOf = (slot: number) => shards.findLast((shard) => shard <= slot);
+    const homes = paths.map((path) => (shards.length === 1 ? 0 : homeOf(slotOf(path))));
+    const atHome = await this.#inEachShard((shard) => {
+      const names = paths.filter((_, at) => homes[at] === shard);
+      return this.#addEnds(tenant, names, shard, ends);
     });
-    const elsewhere = await this.#inEachGroup((group) => {
-      const names = paths.filter((path, at) => !ends.has(path) && homes[at] !== group);
-      return this.#addEnds(tenant, names, group, ends);
+    const elsewhere = await this.#inEachShard((shard) => {
+      const names = paths.filter((path, at) => !ends.has(path) && homes[at] !== shard);
+      return this.#addEnds(tenant, names, shard, ends);
     });
     const problem = atHome ?? elsewhere;
     const missing = new Set(paths.filter((path) => !ends.has(path)));
@@ -76,21 +76,21 @@ export class StreamLookup {
   async #addEnds(
     tenant: string,
     names: readonly string[],
-    group: number,
+    shard: number,
     ends: Map<string, StreamEnds>,
   ): Failed {
     this.#pace.charge(tenant, names.length * costMs.row);
     for (let at = 0; at < names.length; at += endsMax) {
-      // The cost of a step includes only the calls to the first group.
-      if (group > 0) this.#pace.charge(tenant, costMs.request);
-      const result = await this.#reader.ask({ kind: "ends", names: names.slice(at, at + endsMax) }, group);
+      // The cost of a step includes only the calls to the first shard.
+      if (shard > 0) this.#pace.charge(tenant, costMs.request);
+      const result = await this.#reader.ask({ kind: "ends", names: names.slice(at, at + endsMax) }, shard);
       if (result instanceof Problem) return result;
       for (const stream of result.ends) ends.set(stream.name, stream);
     }
     return undefined;
   }
 
-  /** All streams that the pattern matches. Throws if a group does not answer. */
+  /** All streams that the pattern matches. Throws if a shard does not answer. */
   async matching(tenant: string, configuration: SubscriptionConfiguration): Promise<readonly string[]> {
     const { paths, problem } = await this.#matching(tenant, configuration);
     if (problem !== undefined) throw problem;
@@ -101,10 +101,10 @@ export class StreamLookup {
     if (configuration.pattern === null) return { paths: [] };
     const prefix = literalPrefix(configuration.pattern);
     const paths: string[] = [];
-    const problem = await this.#inEachGroup(async (group) => {
+    const problem = await this.#inEachShard(async (shard) => {
       for (let after: string | null = null; ; ) {
         const query = { kind: "names", prefix, limit: namesMax } as const;
-        const result: Names | Problem = await this.#reader.ask({ ...query, after }, group);
+        const result: Names | Problem = await this.#reader.ask({ ...query, after }, shard);
         if (result instanceof Problem) return result;
         this.#pace.charge(tenant, costMs.request + resultCostMs(result));
         paths.push(...result.names.filter((name) => isMatched(configuration, name)));
@@ -116,8 +116,8 @@ export class StreamLookup {
     return { paths: [...new Set(paths)].sort(), problem };
   }
 
-  async #inEachGroup(work: (group: number) => Failed): Failed {
-    const problems = await inEach(() => this.#reader.groups, work);
+  async #inEachShard(work: (shard: number) => Failed): Failed {
+    const problems = await inEach(() => this.#reader.shards, work);
     return problems.find((problem) => problem !== undefined);
   }
 

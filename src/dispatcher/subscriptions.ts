@@ -13,11 +13,11 @@ import { costMs, Pace } from "../protocol/transport/pace.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backing, Store } from "../routing/subscription-store.ts";
 import { Deliveries, type WorkParts } from "./deliveries.ts";
-import { GroupReader } from "./group-reader.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
 import { Registry, type RegistryParts, Turns } from "./registry.ts";
 import { Operations } from "./serve-operation.ts";
+import { ShardReader } from "./shard-reader.ts";
 import { StreamLookup } from "./stream-lookup.ts";
 
 /**
@@ -26,8 +26,8 @@ import { StreamLookup } from "./stream-lookup.ts";
  */
 const settledMax = 32;
 
-/** The most that the number of these subscriptions times the number of groups may be. A look may call each group five times. */
-const groupLooksMax = 128;
+/** The most that the number of these subscriptions times the number of shards may be. A look may call each shard five times. */
+const shardLooksMax = 128;
 
 /** How far a tenant may be beyond its share, ms. A tenant with a larger debt does not get its changed paths matched. */
 const debtMsMax = 100;
@@ -52,7 +52,7 @@ const againMs = 1_000;
  * moment without harm, because the state is replicated, and all due work follows from the state alone.
  */
 export class Subscriptions {
-  readonly #reader: GroupReader;
+  readonly #reader: ShardReader;
   readonly #around: RegistryParts;
   readonly #registry: Registry;
   readonly #checked: Checked;
@@ -79,7 +79,7 @@ export class Subscriptions {
     const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#pace = new Pace(parts);
     this.#operationPace = new Pace(parts);
-    this.#reader = new GroupReader(backing);
+    this.#reader = new ShardReader(backing);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
@@ -222,7 +222,7 @@ export class Subscriptions {
     const now = this.#around.now();
     const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
     const taken = new Set<KnownSubscription>();
-    const takenMax = Math.min(settledMax, Math.floor(groupLooksMax / this.#reader.groupsAtMost));
+    const takenMax = Math.min(settledMax, Math.floor(shardLooksMax / this.#reader.shardsAtMost));
     for (const known of due.sort((a, b) => a.rank - b.rank)) {
       if (taken.size === takenMax) break;
       if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)

@@ -37,7 +37,7 @@ export class Damaged {
     );
   }
 
-  /** Wakes the other members. A group that sleeps would neither miss its leader nor replace anybody. */
+  /** Wakes the other members. A shard that sleeps would neither miss its leader nor replace anybody. */
   alarm(): void {
     if (this.boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))

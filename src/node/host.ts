@@ -28,7 +28,7 @@ export interface Host {
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /** As `forward`, for a node that is no peer. That node may hand the request on to its leader. */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** Adds a new node to the bootstrap record of this node's group (decision 3). Nothing waits for that, and it may get lost. */
+  /** Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it may get lost. */
   updateBootstrapRecord(id: NodeId): void;
   /**
    * Tells the dispatcher of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is

@@ -1,6 +1,6 @@
 import { encodeLogEntry } from "../core/log/entry-codec.ts";
 import { formatOf } from "../core/log/format-of.ts";
-import { GROUPS_LOG } from "../core/log/limits.ts";
+import { SHARDS_LOG } from "../core/log/limits.ts";
 import { holds } from "../core/log/slot.ts";
 import type { LogEntry } from "../core/log/types.ts";
 import type { Message } from "../core/raft/messages.ts";
@@ -333,7 +333,7 @@ export class Member {
 
   /** Proposes an entry of the splitter: a step, or the deletion of a log that has moved. */
   #proposeStep(entry: LogEntry): boolean {
-    if (entry.kind === "document") this.#parts.quotas.proposed(GROUPS_LOG, entry);
+    if (entry.kind === "document") this.#parts.quotas.proposed(SHARDS_LOG, entry);
     return this.#propose(entry);
   }
 

@@ -42,7 +42,7 @@ export class Node {
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
-  /** Set for a node of a group that is split off, until it is born. */
+  /** Set for a node of a shard that is split off, until it is born. */
   #founding: Founding | null = null;
   #damaged: Damaged | null = null;
   /** See `JoinRequest`. */
@@ -132,7 +132,7 @@ export class Node {
 
   /**
    * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
-   * starts now, because the messages show that its cluster has started. At a node of a new group they wait for its birth.
+   * starts now, because the messages show that its cluster has started. At a node of a new shard they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
@@ -246,7 +246,7 @@ const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", lead
 
 /**
  * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveSigns`). It has forgotten its
- * votes and entries. A node that has missed the removal would count it, and the two could be a second group.
+ * votes and entries. A node that has missed the removal would count it, and the two could be a second shard.
  */
 const isSign = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);
@@ -254,7 +254,7 @@ const isSign = ({ id, configuration }: Identity): boolean =>
 /** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
 const asRemoved = (boot: Boot): Boot => ({ ...boot, hardState: { ...boot.hardState, isRemoved: true } });
 
-/** Serves a request, and adds the node's splits to the answer. Any member refuses the slots of other groups at once, even in its sleep. */
+/** Serves a request, and adds the node's splits to the answer. Any member refuses the slots of other shards at once, even in its sleep. */
 function serveIn(
   member: Member,
   request: MemberRequest,

@@ -10,7 +10,7 @@ const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reas
 
 /**
  * The next rows up to the node's last index, committed or not. They come straight from the storage, so a node can give them without
- * a leader, and even if it takes no part in its group. Nothing is written.
+ * a leader, and even if it takes no part in its shard. Nothing is written.
  */
 export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged | Failure {
   const boot = storage.load();

@@ -18,14 +18,14 @@ export function outcomeUnknown(cause?: unknown): Problem {
   return new Problem("outcome-unknown", detail, { cause });
 }
 
-/** The problem for a group whose members have all lost their storage. Its cause tells it from a group that only has no leader now. */
-export function groupLost(group: string): Problem {
-  const detail = `All nodes of ${group} have lost their storage. \`timberline status\` says what to do.`;
+/** The problem for a shard whose members have all lost their storage. Its cause tells it from a shard that only has no leader now. */
+export function shardLost(shard: string): Problem {
+  const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
   return new Problem("no-leader", detail, { cause: new Problem("node-lost", detail) });
 }
 
-/** Whether an error is from `groupLost`. */
-export const isGroupLost = (error: unknown): boolean =>
+/** Whether an error is from `shardLost`. */
+export const isShardLost = (error: unknown): boolean =>
   error instanceof Problem && error.cause instanceof Problem && error.cause.kind === "node-lost";
 
 /** If a limit of the account caused a problem, adds that limit to the problem. */
@@ -62,7 +62,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
       "archive-unavailable",
       "The records are in the archive, which can't be read now.",
     ],
-    moved: ["moved", "The log is in another group."],
+    moved: ["moved", "The log is in another shard."],
     timeout: ["no-leader", "No node could confirm the read in time."],
     "not-leader": ["no-leader", noLeader],
     undated: ["no-leader", noLeader],
@@ -90,11 +90,11 @@ export class Attempts {
   /** Whether these attempts are made because another call is slow. */
   readonly isHedge: boolean;
 
-  constructor(world: World, call: Call, group: string, isHedge = false) {
+  constructor(world: World, call: Call, shard: string, isHedge = false) {
     this.isHedge = isHedge;
     this.#world = world;
     this.#call = call;
-    this.#cluster = clusterNameOf(group);
+    this.#cluster = clusterNameOf(shard);
     this.#mayHaveHappened = call.mayHaveHappened === true;
   }
 
@@ -130,7 +130,7 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /** Whether to survey the group. True only once, when as many attempts have failed as it has members, and one of them was empty. */
+  /** Whether to survey the shard. True only once, when as many attempts have failed as it has members, and one of them was empty. */
   takeSurvey(members: number): boolean {
     if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasSurveyed) return false;
     this.#hasSurveyed = true;

@@ -7,13 +7,13 @@ import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
-import { type Cluster, groupsOf, inIdentity, witnessOf } from "./cluster.ts";
+import { type Cluster, inIdentity, shardsOf, witnessOf } from "./cluster.ts";
 import { membersFound, type Survey, statusOf, survey, tryWitness } from "./survey.ts";
 import type { Nodes } from "./world.ts";
 
 /**
  * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
- * first, so if two callers name different regions, one fails. It also fixes the number of groups, so the other groups come
+ * first, so if two callers name different regions, one fails. It also fixes the number of shards, so the other shards come
  * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems
  * `node-lost` and `cluster-incomplete`.
  */
@@ -23,12 +23,12 @@ export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: numbe
 }
 
 async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<void> {
-  // A group that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
-  if (!groupsOf(cluster).some(({ name }) => name === cluster.name)) return;
-  const groups = await setUp(nodes, cluster, timeoutMs);
-  // A later group is set up alone if an earlier bootstrap did not come to it.
-  const others = clusterNameOf(cluster.name) === cluster.name ? groupsOf(cluster, groups).slice(1) : [];
-  await Promise.all(others.map((group) => setUp(nodes, group, timeoutMs)));
+  // A shard that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
+  if (!shardsOf(cluster).some(({ name }) => name === cluster.name)) return;
+  const shards = await setUp(nodes, cluster, timeoutMs);
+  // A later shard is set up alone if an earlier bootstrap did not come to it.
+  const others = clusterNameOf(cluster.name) === cluster.name ? shardsOf(cluster, shards).slice(1) : [];
+  await Promise.all(others.map((shard) => setUp(nodes, shard, timeoutMs)));
 }
 
 /** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
@@ -42,11 +42,11 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
   }
 }
 
-/** Returns how many groups the cluster has. That may differ from the wish. */
+/** Returns how many shards the cluster has. That may differ from the wish. */
 async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<number> {
   const seen = await survey(nodes, wish.members, timeoutMs);
-  const groups = groupsSeen(seen) ?? wish.groups;
-  const cluster = { ...wish, groups };
+  const shards = shardsSeen(seen) ?? wish.shards;
+  const cluster = { ...wish, shards };
   const present = membersFound(seen, cluster);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
@@ -63,19 +63,19 @@ async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<nu
   }
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
-  if (isOver) return groups;
+  if (isOver) return shards;
   // A node that is not empty may have voted. If it lost its storage now, another call would set it up again.
   const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, cluster, first);
   await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
-  await nodes.witness(witnessOf(cluster), { groups, lastId: cluster.members.length });
+  await nodes.witness(witnessOf(cluster), { shards, lastId: cluster.members.length });
   await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
-  return groups;
+  return shards;
 }
 
-/** How many groups the cluster has, as its nodes say. Null: none has an identity. */
-const groupsSeen = ({ statuses: [status] }: Survey): number | null =>
-  status === undefined ? null : (status.identity.groups ?? 1);
+/** How many shards the cluster has, as its nodes say. Null: none has an identity. */
+const shardsSeen = ({ statuses: [status] }: Survey): number | null =>
+  status === undefined ? null : (status.identity.shards ?? 1);
 
 function phaseOf({ found }: Survey, id: NodeId): Status["phase"] | null {
   const answer = found.get(id);
@@ -83,7 +83,7 @@ function phaseOf({ found }: Survey, id: NodeId): Status["phase"] | null {
 }
 
 /**
- * Throws the problem `node-lost` for members that were `empty`, although all nodes of their group have been prepared. Such a node
+ * Throws the problem `node-lost` for members that were `empty`, although all nodes of their shard have been prepared. Such a node
  * has lost its votes. It is asked again, because another caller may have set it up meanwhile.
  */
 async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly NodeAddress[]): Promise<void> {
@@ -96,7 +96,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly N
 
 async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
-  if (await nodes.prepare(member, { ...identity, ...inIdentity(cluster.groups) })) return;
+  if (await nodes.prepare(member, { ...identity, ...inIdentity(cluster.shards) })) return;
   throw begunOtherwise(cluster);
 }
 
@@ -113,31 +113,31 @@ const signTimeoutMs = 1_000;
 /**
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
  * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
- * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a group that was split off too.
+ * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a shard that was split off too.
  * The witness learns the numbers of all nodes, with those that are being `added`.
  */
 export async function leaveSigns(
   nodes: Nodes,
-  group: Cluster,
+  shard: Cluster,
   placed: Pick<Identity, "configuration" | "configurationIndex">,
   added: readonly NodeAddress[] = [],
 ): Promise<void> {
-  const { members, regions, groups } = group;
+  const { members, regions, shards } = shard;
   const former = members.filter(({ id }) => !isMember(placed.configuration, id));
   const sign = async (node: NodeAddress): Promise<void> => {
     if ((await statusOf(nodes, node, signTimeoutMs)) !== "absent") return;
     const { configuration, configurationIndex } = placed;
-    await nodes.prepare(node, { ...node, ...inIdentity(groups), regions, configuration, configurationIndex });
+    await nodes.prepare(node, { ...node, ...inIdentity(shards), regions, configuration, configurationIndex });
     await nodes.start(node);
   };
   const lastId = Math.max(placed.configuration.nextId - 1, ...added.map(({ id }) => id));
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
     ...former.map(sign),
-    tryWitness(nodes, group, { groups, lastId }, signTimeoutMs),
+    tryWitness(nodes, shard, { shards, lastId }, signTimeoutMs),
   ]);
 }
 
 /** The problem if the variables have changed since the bootstrap began. */
 const begunOtherwise = ({ name }: Cluster): Problem =>
-  new Problem("cluster-incomplete", `The bootstrap of ${name} began with other regions or groups.`);
+  new Problem("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);

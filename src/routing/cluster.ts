@@ -1,4 +1,4 @@
-import { clusterNameOf, groupCounts, groupNameAt, SLOTS } from "../core/log/slot.ts";
+import { clusterNameOf, SLOTS, shardCounts, shardNameAt } from "../core/log/slot.ts";
 import type { Cut } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import { Problem } from "../protocol/http/problem.ts";
@@ -12,14 +12,14 @@ import { isRegion, neighbourOf } from "./regions.ts";
 export const NODES_MAX = 7;
 
 /**
- * A Raft group and the addresses of its nodes. The first group has the name of its cluster, and stands for the whole cluster. At
- * the bootstrap, node k of each group lives in the k-th region.
+ * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for the whole cluster. At
+ * the bootstrap, node k of each shard lives in the k-th region.
  */
 export interface Cluster {
   readonly name: string;
-  /** How many groups the cluster had at its bootstrap. This may be only a wish: `Roster.exact` has the true number. */
-  readonly groups: number;
-  /** Set for a group that a split has made. It has no bootstrap. */
+  /** How many shards the cluster had at its bootstrap. This may be only a wish: `Roster.exact` has the true number. */
+  readonly shards: number;
+  /** Set for a shard that a split has made. It has no bootstrap. */
   readonly isSplitOff?: true;
   /** The regions of its bootstrap. */
   readonly regions: readonly string[];
@@ -28,29 +28,29 @@ export interface Cluster {
 }
 
 /** Names the nodes of a cluster at its bootstrap. */
-export function clusterOf(name: string, regions: readonly string[], groups = 1): Cluster {
+export function clusterOf(name: string, regions: readonly string[], shards = 1): Cluster {
   const members = regions.map((region, at) => ({ cluster: name, id: at + 1, region }));
-  return { name, groups, regions, members };
+  return { name, shards, regions, members };
 }
 
-/** The groups of a cluster at its bootstrap, in the order of their slots. `groups` is their number. */
-export function groupsOf({ name, regions, groups: wish }: Cluster, groups = wish): readonly Cluster[] {
-  const nameAt = (at: number): string => groupNameAt(clusterNameOf(name), (at * SLOTS) / groups);
-  return Array.from({ length: groups }, (_, at) => clusterOf(nameAt(at), regions, groups));
+/** The shards of a cluster at its bootstrap, in the order of their slots. `shards` is their number. */
+export function shardsOf({ name, regions, shards: wish }: Cluster, shards = wish): readonly Cluster[] {
+  const nameAt = (at: number): string => shardNameAt(clusterNameOf(name), (at * SLOTS) / shards);
+  return Array.from({ length: shards }, (_, at) => clusterOf(nameAt(at), regions, shards));
 }
 
-/** The group that a split has made in a cluster. */
-export function splitOff({ name, groups }: Cluster, { at, regions }: Cut): Cluster {
-  return { ...clusterOf(groupNameAt(clusterNameOf(name), at), regions, groups), isSplitOff: true };
+/** The shard that a split has made in a cluster. */
+export function splitOff({ name, shards }: Cluster, { at, regions }: Cut): Cluster {
+  return { ...clusterOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
-/** The address of a group's witness (decision 3). All first nodes may be in one region, and lose their storage with it. */
+/** The address of a shard's witness (decision 3). All first nodes may be in one region, and lose their storage with it. */
 export function witnessOf({ name, regions: [first = ""] }: Cluster): NodeAddress {
   return { cluster: name, id: 0, region: neighbourOf(first) };
 }
 
-/** The number of groups, as a node's identity has it. */
-export const inIdentity = (groups: number): Pick<Identity, "groups"> => (groups === 1 ? {} : { groups });
+/** The number of shards, as a node's identity has it. */
+export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
 /** Whether a cluster can have this many nodes. */
 export function isClusterSize(size: number): boolean {
@@ -88,32 +88,32 @@ export function ownRegions(env: Env): readonly string[] {
   return regions;
 }
 
-/** How many groups the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
-function configuredGroups({ GROUPS = "" }: Env): number {
-  const groups = groupCounts.find((count) => String(count) === (GROUPS.trim() || "1"));
-  if (groups !== undefined) return groups;
-  throw new Problem("misconfigured", `GROUPS is "${GROUPS}"; it must be one of ${groupCounts.join(", ")}.`);
+/** How many shards the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
+function configuredShards({ SHARDS = "" }: Env): number {
+  const shards = shardCounts.find((count) => String(count) === (SHARDS.trim() || "1"));
+  if (shards !== undefined) return shards;
+  throw new Problem("misconfigured", `SHARDS is "${SHARDS}"; it must be one of ${shardCounts.join(", ")}.`);
 }
 
-let last: (Record<"regions" | "groups" | "jurisdiction", unknown> & { readonly cluster: Cluster }) | null =
+let last: (Record<"regions" | "shards" | "jurisdiction", unknown> & { readonly cluster: Cluster }) | null =
   null;
 
 /** This Worker's cluster at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function ownCluster(env: Env): Cluster {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
-  const { GROUPS: groups, JURISDICTION: jurisdiction } = env;
+  const { SHARDS: shards, JURISDICTION: jurisdiction } = env;
   const name = clusterNameFrom(env);
   if (
     last?.cluster.name !== name ||
     last.regions !== regions ||
-    last.groups !== groups ||
+    last.shards !== shards ||
     last.jurisdiction !== jurisdiction
   )
     last = {
       regions,
-      groups,
+      shards,
       jurisdiction,
-      cluster: clusterOf(name, ownRegions(env), configuredGroups(env)),
+      cluster: clusterOf(name, ownRegions(env), configuredShards(env)),
     };
   return last.cluster;
 }

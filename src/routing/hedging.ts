@@ -62,7 +62,7 @@ export class HedgedCalls<T> {
 
 /** The time between two probes of a silent node or region, ms. */
 const probeEveryMs = 1_000;
-/** How long all members of a group must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
+/** How long all members of a shard must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
 const surveyMs = 5_000;
 
 /** What shows that a node is at work. Times are in ms. */
@@ -87,7 +87,7 @@ interface Watched {
 }
 
 /**
- * Nodes that did not answer when last asked, and their regions, so that each group need not find out again. Other nodes are asked
+ * Nodes that did not answer when last asked, and their regions, so that each shard need not find out again. Other nodes are asked
  * first. Only a probe finds out whether a silent node is back: no client waits for that.
  */
 export class SilentNodes {
@@ -95,7 +95,7 @@ export class SilentNodes {
   readonly #probeAt = new Map<string, number>();
   /** Nodes that knew no leader when last asked. One that has missed its removal never finds one. */
   readonly #leaderless = new Set<string>();
-  /** When the next survey is due, for each group whose members are all silent or know no leader. */
+  /** When the next survey is due, for each shard whose members are all silent or know no leader. */
   readonly #surveyAt = new Map<string, number>();
   readonly #services = new Map<string, Service>();
   readonly #failed = new Set<string>();
@@ -119,7 +119,7 @@ export class SilentNodes {
     else this.#leaderless.delete(nameOf(node));
   }
 
-  /** A node has served a request that needs a leader, so its group has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
+  /** A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless)
       if (name.startsWith(`${node.cluster}/`)) this.#leaderless.delete(name);
@@ -199,7 +199,7 @@ export class SilentNodes {
     return true;
   }
 
-  /** Whether to survey a group. True once in `surveyMs`, while all its members are silent or know no leader. */
+  /** Whether to survey a shard. True once in `surveyMs`, while all its members are silent or know no leader. */
   takeSurvey({ name, members }: Cluster, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#surveyAt.delete(name);

@@ -52,7 +52,7 @@ function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamesp
   }
 }
 
-/** The nodes of the first group outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
+/** The nodes of the first shard outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
 const markers = [1, 2, 3];
 
 /**

@@ -12,7 +12,7 @@ import type {
 } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { type Attempts, failureProblem, groupLost, isFinal, lost } from "./attempts.ts";
+import { type Attempts, failureProblem, isFinal, lost, shardLost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { Cluster } from "./cluster.ts";
 import { HedgedCalls, hedgeMsOf, SilentNodes } from "./hedging.ts";
@@ -139,18 +139,18 @@ export class NodeCalls {
     return this.silent.takeSurvey(this.roster.present(cluster), this.world.now());
   }
 
-  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the group. */
+  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the shard. */
   async pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
-    // A later group is created only if a node has told the number of groups. A wrong `GROUPS` would give slots a second owner.
-    const mayCreate = firstSlotOf(cluster.name) === 0 || this.roster.groups(cluster) !== null;
+    // A later shard is created only if a node has told the number of shards. A wrong `SHARDS` would give slots a second owner.
+    const mayCreate = firstSlotOf(cluster.name) === 0 || this.roster.shards(cluster) !== null;
     if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, cluster, attempts);
     if (!attempts.takeSurvey(this.roster.present(cluster).members.length)) return attempts.pause(isNamed);
     const { emptiness } = await this.survey(call, cluster, attempts.leftMs() / 2);
-    if (emptiness === "lost") throw attempts.problem(groupLost(cluster.name));
+    if (emptiness === "lost") throw attempts.problem(shardLost(cluster.name));
   }
 
-  /** Sets up a group, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
+  /** Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
   async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
     try {
       await bootstrap(call.nodes, this.roster.exact(cluster), attempts.leftMs() / 2);
@@ -164,8 +164,8 @@ export class NodeCalls {
   }
 
   /**
-   * Asks the members of a group for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
-   * also asks the first nodes and those that the witness knows. If one is empty then, it searches the group.
+   * Asks the members of a shard for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
+   * also asks the first nodes and those that the witness knows. If one is empty then, it searches the shard.
    */
   async survey(
     call: Call,
@@ -189,12 +189,12 @@ export class NodeCalls {
     };
     const seen = await survey(call.nodes, members, timeoutMs, learn, others, call.graceMs);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
-    // The nodes of a group that is only planned must be empty.
-    if (cluster.isSplitOff && !this.roster.groups(cluster)?.some(({ name }) => name === cluster.name))
+    // The nodes of a shard that is only planned must be empty.
+    if (cluster.isSplitOff && !this.roster.shards(cluster)?.some(({ name }) => name === cluster.name))
       return seen;
     const searching = search(call.nodes, cluster, this.roster.present(cluster).members, learn);
     const found = await orElse(until - this.world.now(), searching, null);
-    if (found?.groups) this.roster.learnGroups(cluster, found.groups);
+    if (found?.shards) this.roster.learnShards(cluster, found.shards);
     return found?.seen ?? seen;
   }
 
@@ -205,7 +205,7 @@ export class NodeCalls {
   }
 
   /**
-   * Asks one node, and learns the members and groups from its answer. A request without an answer may have happened. `onSlow`
+   * Asks one node, and learns the members and shards from its answer. A request without an answer may have happened. `onSlow`
    * is called from time to time while the node seems to hang.
    */
   async ask<R extends Request>(
@@ -226,7 +226,7 @@ export class NodeCalls {
     const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(cluster) };
     const suspects = this.silent.suspectsIn(this.roster.present(cluster)).filter((id) => id !== node.id);
     try {
-      const { answer, members, groups } = await call.nodes.ask(
+      const { answer, members, shards } = await call.nodes.ask(
         node,
         { ...request, ...call.carried, ...(suspects.length > 0 && { suspects }) },
         options,
@@ -236,8 +236,8 @@ export class NodeCalls {
         this.silent.served(node, now(), now() - sentAt, hedgeMs);
       if (members !== null) this.roster.learn(cluster, members);
       const { cuts }: Answer = answer;
-      if (groups !== undefined || cuts !== undefined || answer.kind !== "failure")
-        this.roster.learnGroups(cluster, groups ?? 1, cuts);
+      if (shards !== undefined || cuts !== undefined || answer.kind !== "failure")
+        this.roster.learnShards(cluster, shards ?? 1, cuts);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;

@@ -1,4 +1,4 @@
-import { firstSlotOf, groupIdAt, groupNameAt, groupsMax, SLOTS } from "../core/log/slot.ts";
+import { firstSlotOf, SLOTS, shardIdAt, shardNameAt, shardsMax } from "../core/log/slot.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import { eraseDispatcher } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
@@ -9,8 +9,8 @@ import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
 export interface Purged {
-  /** The ids of the groups that had nodes, in the order of their slots. */
-  readonly groups: readonly string[];
+  /** The ids of the shards that had nodes, in the order of their slots. */
+  readonly shards: readonly string[];
   readonly nodes: number;
   readonly volumes: number;
 }
@@ -31,16 +31,16 @@ export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged
   return { ...erased, volumes };
 }
 
-/** Erases the nodes and bootstrap records of all groups. The nodes may still be at work: a leader can add a member or split meanwhile. */
+/** Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a member or split meanwhile. */
 class Eraser {
   readonly #call: Call;
   readonly #cluster: Cluster;
   /**
-   * The highest known node number of each group, by its first slot. It begins with the slots at which groups usually begin, because
+   * The highest known node number of each shard, by its first slot. It begins with the slots at which shards usually begin, because
    * the nodes that knew of a split may be lost.
    */
-  readonly #lastIds = new Map(Array.from({ length: groupsMax }, (_, at) => [(at * SLOTS) / groupsMax, 0]));
-  /** The groups that the present round has begun to erase, by their first slots. */
+  readonly #lastIds = new Map(Array.from({ length: shardsMax }, (_, at) => [(at * SLOTS) / shardsMax, 0]));
+  /** The shards that the present round has begun to erase, by their first slots. */
   readonly #begun = new Map<number, Promise<void>>();
   readonly #erased: NodeAddress[] = [];
 
@@ -58,40 +58,40 @@ class Eraser {
     }
     const slots = new Set(this.#erased.map(({ cluster }) => firstSlotOf(cluster)));
     const nodes = new Set(this.#erased.map(({ cluster, id }) => `${cluster}/${id}`)).size;
-    return { groups: [...slots].sort((a, b) => a - b).map(groupIdAt), nodes };
+    return { shards: [...slots].sort((a, b) => a - b).map(shardIdAt), nodes };
   }
 
   #once(slot: number): Promise<void> {
-    const erasing = this.#begun.get(slot) ?? this.#eraseGroup(slot);
+    const erasing = this.#begun.get(slot) ?? this.#eraseShard(slot);
     this.#begun.set(slot, erasing);
     return erasing;
   }
 
-  /** Erases the groups that have split off from a group, then its nodes, then its bootstrap record. */
-  async #eraseGroup(slot: number): Promise<void> {
+  /** Erases the shards that have split off from a shard, then its nodes, then its bootstrap record. */
+  async #eraseShard(slot: number): Promise<void> {
     const { env, nodes } = this.#call;
-    const group = clusterOf(groupNameAt(this.#cluster.name, slot), this.#cluster.regions);
-    const recordAddress = witnessOf(group);
+    const shard = clusterOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
+    const recordAddress = witnessOf(shard);
     const erase = (addresses: readonly NodeAddress[]) =>
       Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
     const record = await nodes.witness(recordAddress, null);
     for (;;) {
-      const { found, lastId, plannedSlots } = await this.#find(group, record?.lastId ?? 0);
+      const { found, lastId, plannedSlots } = await this.#find(shard, record?.lastId ?? 0);
       if (lastId === 0) return;
       // A later purge must look this far too, although the nodes that lead there may be gone by then.
-      if (lastId > NODES_MAX) await nodes.witness(recordAddress, { groups: 1, lastId });
+      if (lastId > NODES_MAX) await nodes.witness(recordAddress, { shards: 1, lastId });
       await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
       // A node whose identity is damaged looks empty, so no number is left out.
-      await erase(addressesIn(group, 0, lastId));
+      await erase(addressesIn(shard, 0, lastId));
       this.#erased.push(...found);
       if (found.length === 0) break;
     }
     await erase([recordAddress]);
   }
 
-  /** The nodes that a group has now. It looks beyond the highest known number, because a node is set up before it is named. */
-  async #find(group: Cluster, recordedId: number) {
-    const slot = firstSlotOf(group.name);
+  /** The nodes that a shard has now. It looks beyond the highest known number, because a node is set up before it is named. */
+  async #find(shard: Cluster, recordedId: number) {
+    const slot = firstSlotOf(shard.name);
     const found: NodeAddress[] = [];
     const plannedSlots: number[] = [];
     let lastId = Math.max(recordedId, this.#lastIds.get(slot) ?? 0);
@@ -107,7 +107,7 @@ class Eraser {
       );
     };
     for (let asked = 0; asked < lastId + NODES_MAX; asked += NODES_MAX)
-      await Promise.all(addressesIn(group, asked, NODES_MAX).map(ask));
+      await Promise.all(addressesIn(shard, asked, NODES_MAX).map(ask));
     this.#lastIds.set(slot, lastId);
     return { found, lastId, plannedSlots };
   }

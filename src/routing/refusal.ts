@@ -18,7 +18,7 @@ function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
     return { expected_producer_seq: refusal.expectedSeq, received_producer_seq: refusal.receivedSeq };
   if (refusal.reason === "lease-held")
     return { holder: refusal.lease?.holder ?? null, until: refusal.lease?.until ?? null };
-  // A client can't use a slot: it names the log, and the Worker finds the group.
+  // A client can't use a slot: it names the log, and the Worker finds the shard.
   if (refusal.reason === "moved") return {};
   const { reason: _, ...fields } = refusal;
   const snakeCase = (name: string): string => name.replace(/[A-Z]/g, "_$&").toLowerCase();
@@ -32,8 +32,8 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
     `There is no log ${log}${deleted ? ": it was deleted, or its time is over" : ""}.`,
   "log-gone": (_, log) => `The log ${log} is deleted, but has forks.`,
   "log-exists": (_, log) => `The log ${log} exists with other settings.`,
-  moved: (_, log) => `The log ${log} is in another group.`,
-  "name-taken": (_, log) => `The name ${log} was used in another group than the source of this fork.`,
+  moved: (_, log) => `The log ${log} is in another shard.`,
+  "name-taken": (_, log) => `The name ${log} was used in another shard than the source of this fork.`,
   "log-incomplete": (_, log) => `The log ${log} is being restored.`,
   overtaken: (_, log) => `Something newer happened to the log ${log} while this was on its way.`,
   "log-closed": (_, log) => `The log ${log} is closed.`,

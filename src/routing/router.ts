@@ -16,7 +16,7 @@ import { NodeCalls } from "./node-calls.ts";
 import { LeaderCall, type LeaderRequest } from "./to-leader.ts";
 import type { Call } from "./world.ts";
 
-/** Sends requests to the nodes of one group until one answers or the time is over. `Groups` finds the group of a log. */
+/** Sends requests to the nodes of one shard until one answers or the time is over. `Shards` finds the shard of a log. */
 export class Router extends NodeCalls {
   /** Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`. */
   async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {

@@ -30,10 +30,10 @@ const pageMax = 16;
 /** How often a write is tried again if its answer was lost. */
 const againMax = 3;
 
-/** The subscriptions of one cluster, as replicated documents in its first group. */
+/** The subscriptions of one cluster, as replicated documents in its first shard. */
 export class Store {
   readonly #backing: Backing;
-  /** Whether an answer of the first group has shown the log. That answer has also named the groups that may lack it. */
+  /** Whether an answer of the first shard has shown the log. That answer has also named the shards that may lack it. */
   #hasLog = false;
 
   constructor(backing: Backing) {
@@ -41,15 +41,15 @@ export class Store {
   }
 
   /**
-   * Creates the log of the subscriptions in each group that has none. The leader of a later group reports changes only if its group
-   * has that log (`Notifier`). A group that is split off afterwards inherits the log, so the first group needs it too. The log is
-   * never removed: a late removal could silence a group for a new subscription. Throws the problems of `Router`.
+   * Creates the log of the subscriptions in each shard that has none. The leader of a later shard reports changes only if its shard
+   * has that log (`Notifier`). A shard that is split off afterwards inherits the log, so the first shard needs it too. The log is
+   * never removed: a late removal could silence a shard for a new subscription. Throws the problems of `Router`.
    */
-  async markGroups(): Promise<void> {
-    const mark = (group: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, group);
+  async markShards(): Promise<void> {
+    const mark = (shard: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, shard);
     await inEach(
-      () => this.#backing.groups,
-      async (group) => (group === 0 && this.#hasLog ? null : mark(group)),
+      () => this.#backing.shards,
+      async (shard) => (shard === 0 && this.#hasLog ? null : mark(shard)),
     );
     this.#hasLog = true;
   }
@@ -159,45 +159,45 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }
 
-/** One cluster, for its subscriptions. The number of a group is its first slot, which no split changes. */
+/** One cluster, for its subscriptions. The number of a shard is its first slot, which no split changes. */
 export interface Backing {
-  /** The groups that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
-  readonly groups: readonly number[];
+  /** The shards that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
+  readonly shards: readonly number[];
   /**
-   * Sends a command to the group of its log; for a system log, to `group`. `carried` names the tenant whose share and limits apply
+   * Sends a command to the shard of its log; for a system log, to `shard`. `carried` names the tenant whose share and limits apply
    * to the command. Throws the problems of `Router`.
    */
-  command<C extends Command>(command: C, carried?: Carried, group?: number): Promise<OutcomeOf<C>>;
-  /** Asks one group, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
-  query<Q extends Query>(query: Q, group?: number): Promise<ResultOf<Q>>;
+  command<C extends Command>(command: C, carried?: Carried, shard?: number): Promise<OutcomeOf<C>>;
+  /** Asks one shard, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
+  query<Q extends Query>(query: Q, shard?: number): Promise<ResultOf<Q>>;
 }
 
 /** The Worker's cluster. `begin` makes a new `Call` for each request. */
 export function backingOf(api: Api, begin: () => Call): Backing {
   let first: Cluster | null = null;
   const known = (): readonly Cluster[] => {
-    const groups = first && api.roster.groups(first);
-    // A guess would make the streams of the other groups look deleted.
-    if (groups === null) throw new Error("the groups of the cluster are not known yet");
-    return groups;
+    const shards = first && api.roster.shards(first);
+    // A guess would make the streams of the other shards look deleted.
+    if (shards === null) throw new Error("the shards of the cluster are not known yet");
+    return shards;
   };
-  const visit = async (group: number): Promise<Visit> => {
+  const visit = async (shard: number): Promise<Visit> => {
     const call = begin();
     first = await clusterFor(api, call);
-    const cluster = group === 0 ? first : known().find((one) => firstSlotOf(one.name) === group);
-    if (cluster === undefined) throw new Error(`no group is known at the slot ${group}`);
+    const cluster = shard === 0 ? first : known().find((one) => firstSlotOf(one.name) === shard);
+    if (cluster === undefined) throw new Error(`no shard is known at the slot ${shard}`);
     return { api, call, cluster };
   };
   return {
-    get groups() {
-      return known().map((group) => firstSlotOf(group.name));
+    get shards() {
+      return known().map((shard) => firstSlotOf(shard.name));
     },
-    async command<C extends Command>(command: C, carried?: Carried, group = 0) {
-      const { call, cluster } = await visit(group);
-      return api.groups.command({ ...call, ...(carried && { carried }) }, cluster, command);
+    async command<C extends Command>(command: C, carried?: Carried, shard = 0) {
+      const { call, cluster } = await visit(shard);
+      return api.shards.command({ ...call, ...(carried && { carried }) }, cluster, command);
     },
-    async query<Q extends Query>(query: Q, group = 0) {
-      const { call, cluster } = await visit(group);
+    async query<Q extends Query>(query: Q, shard = 0) {
+      const { call, cluster } = await visit(shard);
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
       return (await api.router.query(call, cluster, () => request)).result;
     },

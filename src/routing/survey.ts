@@ -163,14 +163,14 @@ export async function statusOf(
   }
 }
 
-/** What a group's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
+/** What a shard's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
 export function tryWitness(
   nodes: Nodes,
-  group: Cluster,
+  shard: Cluster,
   news: Witnessed | null,
   timeoutMs: number,
 ): Promise<Witnessed | null | "unreachable"> {
-  return orElse(timeoutMs, nodes.witness(witnessOf(group), news), "unreachable");
+  return orElse(timeoutMs, nodes.witness(witnessOf(shard), news), "unreachable");
 }
 
 /** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */
@@ -183,7 +183,7 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
   }
 }
 
-/** All nodes that a group ever had, as far as its witness knows. They are placed already, so they need no region. */
+/** All nodes that a shard ever had, as far as its witness knows. They are placed already, so they need no region. */
 export function nodesSeenBy(
   witnessed: Witnessed | null | "unreachable",
   { name }: Cluster,
@@ -199,41 +199,41 @@ const searchStepMs = 3_000;
 const silentMax = 3;
 
 /**
- * Searches a group whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
+ * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
  * it asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, so it tries the next
  * numbers. That goes one by one, because a call would place a later member in the wrong region. `heard` gets each status at once.
  *
- * It also returns how many groups the cluster had at its bootstrap. That is null if the group may be new.
+ * It also returns how many shards the cluster had at its bootstrap. That is null if the shard may be new.
  */
 export async function search(
   nodes: Nodes,
-  group: Cluster,
+  shard: Cluster,
   known: readonly NodeAddress[],
   heard: (status: Status) => void,
-): Promise<{ readonly seen: Survey; readonly groups: number | null }> {
-  const asking = tryWitness(nodes, group, null, searchStepMs);
-  const later = asking.then((witnessed) => nodesSeenBy(witnessed, group));
+): Promise<{ readonly seen: Survey; readonly shards: number | null }> {
+  const asking = tryWitness(nodes, shard, null, searchStepMs);
+  const later = asking.then((witnessed) => nodesSeenBy(witnessed, shard));
   const others: Others = async (ask) => ask(await later, searchStepMs);
-  let seen = await survey(nodes, [...known, ...group.members], searchStepMs, heard, others);
-  const [witnessed, asked] = [await asking, [...known, ...group.members, ...(await later)]];
+  let seen = await survey(nodes, [...known, ...shard.members], searchStepMs, heard, others);
+  const [witnessed, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
   // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
   if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
-  // Only the groups of the bootstrap get requests before they are set up.
-  const mayBeNew = !group.isSplitOff;
+  // Only the shards of the bootstrap get requests before they are set up.
+  const mayBeNew = !shard.isSplitOff;
   if (mayBeNew && witnessed === null && isEmpty(seen))
-    return { seen: { ...seen, emptiness: "new" }, groups: null };
+    return { seen: { ...seen, emptiness: "new" }, shards: null };
   const isKnown = witnessed !== null && witnessed !== "unreachable";
-  if (mayBeNew && !isKnown) return { seen, groups: null };
+  if (mayBeNew && !isKnown) return { seen, shards: null };
   let silent = 0;
   const last = Math.max(...seen.found.keys());
   for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX && silent < silentMax; id += 1) {
-    const next = { cluster: group.name, id, region: "" };
+    const next = { cluster: shard.name, id, region: "" };
     const status = await statusOf(nodes, next, searchStepMs);
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
     seen = await survey(nodes, asked, searchStepMs, heard);
   }
-  const { groups } = isKnown ? witnessed : group;
-  return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, groups };
+  const { shards } = isKnown ? witnessed : shard;
+  return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, shards };
 }

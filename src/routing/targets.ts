@@ -1,9 +1,9 @@
-import { clusterNameOf, firstSlotOf, groupNameAt } from "../core/log/slot.ts";
+import { clusterNameOf, firstSlotOf, shardNameAt } from "../core/log/slot.ts";
 import type { Cut } from "../core/log/splits.ts";
 import type { Members } from "../core/raft/configuration.ts";
 import { type Index, toIndex } from "../core/raft/types.ts";
 import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
-import { type Cluster, groupsOf, splitOff } from "./cluster.ts";
+import { type Cluster, shardsOf, splitOff } from "./cluster.ts";
 import type { SilentNodes } from "./hedging.ts";
 
 /** The node to send a command to, and how. */
@@ -111,38 +111,38 @@ export class LeaderHints {
  */
 export class Roster {
   readonly #newest = new Map<string, { readonly cluster: Cluster; readonly index: Index }>();
-  /** The groups of a cluster in the order of their slots, by the name of any of them. */
-  readonly #groups = new Map<string, readonly Cluster[]>();
+  /** The shards of a cluster in the order of their slots, by the name of any of them. */
+  readonly #shards = new Map<string, readonly Cluster[]>();
 
   /**
-   * The known groups of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
+   * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
    * Null: no node has answered yet. The list stays the same object until there is news.
    */
-  groups(cluster: Cluster): readonly Cluster[] | null {
-    return this.#groups.get(cluster.name) ?? null;
+  shards(cluster: Cluster): readonly Cluster[] | null {
+    return this.#shards.get(cluster.name) ?? null;
   }
 
-  /** Whether the cluster is known to have more than one group. */
+  /** Whether the cluster is known to have more than one shard. */
   hasSeveral(cluster: Cluster): boolean {
-    return (this.groups(cluster)?.length ?? 1) > 1;
+    return (this.shards(cluster)?.length ?? 1) > 1;
   }
 
-  /** The same group, with the true number of the bootstrap's groups, once one of its nodes has answered. */
-  exact(group: Cluster): Cluster {
-    return { ...group, groups: this.groups(group)?.[0]?.groups ?? group.groups };
+  /** The same shard, with the true number of the bootstrap's shards, once one of its nodes has answered. */
+  exact(shard: Cluster): Cluster {
+    return { ...shard, shards: this.shards(shard)?.[0]?.shards ?? shard.shards };
   }
 
-  /** A node reported how many groups its cluster had at the bootstrap, and the splits that it knows. */
-  learnGroups(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
-    if (cuts.length === 0 && this.#groups.has(cluster.name)) return;
+  /** A node reported how many shards its cluster had at the bootstrap, and the splits that it knows. */
+  learnShards(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
+    if (cuts.length === 0 && this.#shards.has(cluster.name)) return;
     const first = clusterNameOf(cluster.name);
-    const known = this.#groups.get(first);
-    const news = cuts.filter(({ at }) => !this.#groups.has(groupNameAt(first, at)));
+    const known = this.#shards.get(first);
+    const news = cuts.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
     if (known !== undefined && news.length === 0) return;
-    const added = news.map((cut) => splitOff({ ...cluster, groups: count }, cut));
-    const groups = [...(known ?? groupsOf(cluster, count)), ...added];
-    groups.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
-    for (const { name } of groups) this.#groups.set(name, groups);
+    const added = news.map((cut) => splitOff({ ...cluster, shards: count }, cut));
+    const shards = [...(known ?? shardsOf(cluster, count)), ...added];
+    shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
+    for (const { name } of shards) this.#shards.set(name, shards);
   }
 
   /**

@@ -31,7 +31,7 @@ export type LeaderRequest =
 const patience = 3;
 
 /**
- * One request on its way to the leader of a group (decision 33). A request that may have happened is sent again only if that can't
+ * One request on its way to the leader of a shard (decision 33). A request that may have happened is sent again only if that can't
  * make it happen twice. Any other request goes only to a node that is known to lead, so no other node's failure leaves it in doubt.
  */
 export class LeaderCall<R extends LeaderRequest> {

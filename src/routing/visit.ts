@@ -14,9 +14,9 @@ import type {
 } from "../protocol/transport/requests.ts";
 import { reachingAll } from "./bootstrap.ts";
 import { type Cluster, ownCluster } from "./cluster.ts";
-import { type Found, Groups, type LogQuery } from "./groups.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
+import { type Found, type LogQuery, Shards } from "./shards.ts";
 import { Roster } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -34,7 +34,7 @@ const checkMs = 5_000;
 const jurisdictions = new WeakMap<Api, string>();
 
 /**
- * The cluster of a call. An isolate can outlive a change of `JURISDICTION`. It then knows other groups, and would go to their
+ * The cluster of a call. An isolate can outlive a change of `JURISDICTION`. It then knows other shards, and would go to their
  * objects at once. So it asks the first nodes, which notice a wrong jurisdiction. Throws the problem `misconfigured`.
  */
 export async function clusterFor(api: Api, { env, nodes }: Call): Promise<Cluster> {
@@ -51,11 +51,11 @@ export async function clusterFor(api: Api, { env, nodes }: Call): Promise<Cluste
 /** The time until a call's deadline, ms. */
 export const leftMs = ({ api, call }: Pick<Visit, "api" | "call">): number => call.deadline - api.world.now();
 
-/** State that all resources share in the memory of one isolate: known leaders, members and groups. It is kept by the names of groups, so a new `CLUSTER` inherits none of it. */
+/** State that all resources share in the memory of one isolate: known leaders, members and shards. It is kept by the names of shards, so a new `CLUSTER` inherits none of it. */
 export interface Api {
   readonly world: World;
   readonly router: Router;
-  readonly groups: Groups;
+  readonly shards: Shards;
   readonly roster: Roster;
 }
 
@@ -63,7 +63,7 @@ export interface Api {
 export function createApi(world: World): Api {
   const roster = new Roster();
   const router = new Router(world, roster);
-  return { world, router, groups: new Groups(router, roster), roster };
+  return { world, router, shards: new Shards(router, roster), roster };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */
@@ -88,11 +88,11 @@ export function ask<Q extends LogQuery>(
   fresh: Freshness,
 ): Promise<Found<Q>> {
   const request = requestOf(query, fresh);
-  return api.groups.query(call, cluster, query.name, () => request);
+  return api.shards.query(call, cluster, query.name, () => request);
 }
 
-/** Asks the visit's group about all its logs. The other groups of the cluster need `inEachGroup`. Throws as `ask`. */
-export function askGroup<Q extends Exclude<Query, LogQuery>>(
+/** Asks the visit's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as `ask`. */
+export function askShard<Q extends Exclude<Query, LogQuery>>(
   { api, call, cluster }: Visit,
   query: Q,
   fresh: Freshness,
@@ -109,30 +109,30 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
 });
 
 /**
- * Does some work in each group of a cluster, all at once. The results are in the order of the groups. `work` must ask a node of its
- * group, whose answer names the groups that have split off. Then the work is done in those too. So no split can hide a log, but
- * the results of two groups may have the same log.
+ * Does some work in each shard of a cluster, all at once. The results are in the order of the shards. `work` must ask a node of its
+ * shard, whose answer names the shards that have split off. Then the work is done in those too. So no split can hide a log, but
+ * the results of two shards may have the same log.
  */
-export function inEachGroup<T>(at: Visit, work: (group: Visit) => Promise<T>): Promise<readonly T[]> {
+export function inEachShard<T>(at: Visit, work: (shard: Visit) => Promise<T>): Promise<readonly T[]> {
   const { roster } = at.api;
-  const known = (): readonly Cluster[] => roster.groups(at.cluster) ?? [at.cluster];
+  const known = (): readonly Cluster[] => roster.shards(at.cluster) ?? [at.cluster];
   return inEach(
     () => known().map(({ name }) => name),
-    (name) => work({ ...at, cluster: known().find((group) => group.name === name) ?? at.cluster }),
+    (name) => work({ ...at, cluster: known().find((shard) => shard.name === name) ?? at.cluster }),
   );
 }
 
-/** As `inEachGroup`, for any keys of groups. `known` gives those that are known so far. */
+/** As `inEachShard`, for any keys of shards. `known` gives those that are known so far. */
 export async function inEach<Key, T>(
   known: () => readonly Key[],
-  work: (group: Key) => Promise<T>,
+  work: (shard: Key) => Promise<T>,
 ): Promise<readonly T[]> {
   const results = new Map<Key, T>();
   for (;;) {
-    const groups = known();
-    const left = groups.filter((group) => !results.has(group));
-    if (left.length === 0) return groups.map((group) => results.get(group) as T);
-    await Promise.all(left.map(async (group) => results.set(group, await work(group))));
+    const shards = known();
+    const left = shards.filter((shard) => !results.has(shard));
+    if (left.length === 0) return shards.map((shard) => results.get(shard) as T);
+    await Promise.all(left.map(async (shard) => results.set(shard, await work(shard))));
   }
 }
 
@@ -155,7 +155,7 @@ export async function carryOut<C extends Command>(
   command: C,
   explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
 ): Promise<DoneOutcome<C>> {
-  const outcome = await api.groups.command(call, cluster, command);
+  const outcome = await api.shards.command(call, cluster, command);
   if (!isRefused(outcome)) return outcome;
   const { refusal }: Refused = outcome;
   throw explain(refusal, command.name);

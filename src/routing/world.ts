@@ -37,7 +37,7 @@ export interface Call {
   readonly workingSet?: { add(bytes: number): void } | undefined;
   /** How long a request for the status waits for the last nodes: see `survey`. Absent: until the deadline. */
   readonly graceMs?: number;
-  /** Set if its command may have happened in another group, before a split. */
+  /** Set if its command may have happened in another shard, before a split. */
   readonly mayHaveHappened?: true;
 }
 
@@ -50,7 +50,7 @@ export interface AskOptions {
   readonly slow?: SlowCall | undefined;
 }
 
-/** The nodes of all groups, for the router. Every method throws `TransportError`. */
+/** The nodes of all shards, for the router. Every method throws `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
   /** The node's status. Null: it belongs to no cluster. */

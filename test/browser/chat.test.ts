@@ -6,9 +6,9 @@ import { Example } from "../examples/example.ts";
 import { useSite } from "../examples/site.ts";
 import { useChromium } from "./chromium.ts";
 
-/** Only with this many groups is the room outside of the first one. */
-const groups = 16;
-const site = useSite("chat", { GROUPS: String(groups), PASSWORD: "people", AGENT_PASSWORD: "robots" });
+/** Only with this many shards is the room outside of the first one. */
+const shards = 16;
+const site = useSite("chat", { SHARDS: String(shards), PASSWORD: "people", AGENT_PASSWORD: "robots" });
 const browser = useChromium({ username: "ann", password: "people" });
 
 async function say(page: Page, text: string): Promise<void> {
@@ -25,7 +25,7 @@ test("the chat of examples/: people and an agent read the same, each message onc
   await say(page, "@agent hello");
   await seen(page, "agent: ann, your message has 12 characters.");
 
-  await Promise.all([crashLeaderOf(site.url, "room", groups), say(page, "is anybody there?")]);
+  await Promise.all([crashLeaderOf(site.url, "room", shards), say(page, "is anybody there?")]);
   await seen(page, "ann: is anybody there?");
 
   // The message is stored, but the page is loaded again before it knows that.

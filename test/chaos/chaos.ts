@@ -1,9 +1,9 @@
 import { quantile } from "../../scripts/bench/statistics.ts";
 import {
-  groupsOption,
   integerOption,
   parseCommandLine,
   runProgram,
+  shardsOption,
   UsageError,
 } from "../../scripts/options.ts";
 import { Summary } from "../simulation/summary.ts";
@@ -28,8 +28,8 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --seeds A-B    These seeds (default ${SEEDS})
   --minutes M    Seeds from the first one on, until so much time is over
   --batches N    What the writers of a seed append, together (default ${BATCHES})
-  --groups N     On N Raft groups (default 1). Not with --mutants
-  --splits       Groups split, by hand and by load, each time beside a fault or a backup. Not with --mutants
+  --shards N     On N shards (default 1). Not with --mutants
+  --splits       Shards split, by hand and by load, each time beside a fault or a backup. Not with --mutants
   --auth         With tokens: the cluster refuses requests without one
   --archive      With an archive for old records
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
@@ -47,7 +47,7 @@ await runProgram(USAGE, async () => {
       seeds: { type: "string", default: SEEDS },
       minutes: { type: "string" },
       batches: { type: "string", default: String(BATCHES) },
-      groups: { type: "string", default: "1" },
+      shards: { type: "string", default: "1" },
       splits: { type: "boolean", default: false },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
@@ -64,8 +64,8 @@ await runProgram(USAGE, async () => {
     return;
   }
   const batches = integerOption("batches", values.batches, 1, 100_000);
-  const groups = groupsOption(values.groups);
-  if (groups > 1 && values.mutants) throw new UsageError("--mutants works only with one group");
+  const shards = shardsOption(values.shards);
+  if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
   if (values.mutants) {
     if (!(await findMutants(seedsOf(values), batches, values.only))) process.exitCode = 1;
@@ -76,7 +76,7 @@ await runProgram(USAGE, async () => {
   for await (const run of runSeeds(chosenSeeds(values), batches, {
     archives: values.archive,
     isClosed: values.auth,
-    groups,
+    shards,
     splits: values.splits,
   })) {
     recoveriesMs.push(...run.recoveriesMs);

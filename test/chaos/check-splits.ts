@@ -11,9 +11,9 @@ import { outcomeOf } from "./run-seed.ts";
 import { ChaosCluster } from "./world/chaos-cluster.ts";
 import { followerForms } from "./world/draw-plan.ts";
 import { strike } from "./world/faults.ts";
-import { groupsNow, widestOf } from "./world/groups.ts";
 import type { FaultKind, LogPlan, Plan, SplitPlan, WriterForm } from "./world/plan.ts";
 import { Scene } from "./world/scene.ts";
+import { shardsNow, widestOf } from "./world/shards.ts";
 import { plainWriter, splitByHand, underLoad, untilSplit } from "./world/splits.ts";
 
 const USAGE = `Usage: npm run check:splits -- [options]
@@ -26,7 +26,7 @@ logs were away, and how long appends took before, during and after the splits. E
   --logs N      How many logs they use (default 500)
   --help        Show this`;
 
-/** The splits in their order, each with the crash that follows it in the new group. */
+/** The splits in their order, each with the crash that follows it in the new shard. */
 const steps: readonly (readonly [SplitPlan["by"], FaultKind | null])[] = [
   ["load", "crash leader"],
   ["hand", "crash all"],
@@ -36,7 +36,7 @@ const steps: readonly (readonly [SplitPlan["by"], FaultKind | null])[] = [
   ["hand", null],
 ];
 
-/** The times of a deployed cluster, because the heartbeats of seven groups would keep one thread busy. Only splits come sooner. */
+/** The times of a deployed cluster, because the heartbeats of seven shards would keep one thread busy. Only splits come sooner. */
 const ownVars = {
   ELECTION_TIMEOUT_MS: "2000",
   HEARTBEAT_MS: "500",
@@ -59,7 +59,7 @@ const aroundMs = 1_000;
 /** A split as the clients met it. Times are ms since the beginning of the run. */
 interface Split {
   readonly by: SplitPlan["by"];
-  readonly group: string;
+  readonly shard: string;
   readonly moved: Slots;
   readonly fromMs: number;
   readonly untilMs: number;
@@ -160,9 +160,9 @@ async function work(scene: Scene, lengthMs: number, splits: Split[]): Promise<vo
       splits.push(split);
       if (kind === null) continue;
       await reach(at + 1.5);
-      const group =
-        (await groupsNow(scene.cluster.url)).find(({ from }) => from === split.moved.from)?.id ?? "0";
-      await strike(scene, { kind, place: at, group });
+      const shard =
+        (await shardsNow(scene.cluster.url)).find(({ from }) => from === split.moved.from)?.id ?? "0";
+      await strike(scene, { kind, place: at, shard });
       // The next split must not count the wait for a new leader.
       await untilServed(new URL("/v1/logs?limit=1", scene.cluster.url));
     }
@@ -186,19 +186,19 @@ async function wander(scene: Scene, at: number, isOver: () => boolean): Promise<
     for (const log of own) if (!isOver()) await write(scene, { ...plan, name: `writer${at}-${round}`, log });
 }
 
-/** Splits a group under more load. That load also meets the moment in which the moved logs are away. Throws if no split happens. */
+/** Splits a shard under more load. That load also meets the moment in which the moved logs are away. Throws if no split happens. */
 async function splitWidest(scene: Scene, by: SplitPlan["by"]): Promise<Split> {
-  const group = widestOf(await groupsNow(scene.cluster.url));
-  return underLoad(scene, group, async () => {
+  const shard = widestOf(await shardsNow(scene.cluster.url));
+  return underLoad(scene, shard, async () => {
     const askedMs = by === "hand" ? scene.now() : Number.POSITIVE_INFINITY;
-    if (by === "hand") await splitByHand(scene, group);
-    if (!(await untilSplit(scene, group))) throw new Error(`the group ${group.id} was not split by ${by}`);
+    if (by === "hand") await splitByHand(scene, shard);
+    if (!(await untilSplit(scene, shard))) throw new Error(`the shard ${shard.id} was not split by ${by}`);
     const fromMs = Math.min(askedMs, scene.now() - aroundMs);
     await setTimeout(aroundMs);
     return {
       by,
-      group: group.id,
-      moved: { from: middleOf(group), until: group.until },
+      shard: shard.id,
+      moved: { from: middleOf(shard), until: shard.until },
       fromMs,
       untilMs: scene.now(),
     };
@@ -228,7 +228,7 @@ function timesOf(appends: readonly Append[], splits: readonly Split[]): readonly
   return [
     ...splits.map(
       (split) =>
-        `group ${split.group}, split by ${split.by}: appends waited up to ${longestMs(split, true)} ms for moved logs, ${longestMs(split, false)} ms for others`,
+        `shard ${split.shard}, split by ${split.by}: appends waited up to ${longestMs(split, true)} ms for moved logs, ${longestMs(split, false)} ms for others`,
     ),
     `the longest that a log was away: ${Math.max(0, ...splits.map((split) => longestMs(split, true)))} ms`,
     ...[...phases].map(([phase, some]) => {

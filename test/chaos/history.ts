@@ -7,7 +7,7 @@ export type Attempt =
   | { readonly kind: "unknown"; readonly why: string };
 
 /** Why a session refuses a batch whose log a split has moved. No other writer may ever hear of a move. */
-export const LEFT_SESSION = "moved out of the session's group";
+export const LEFT_SESSION = "moved out of the session's shard";
 
 /** Whether a writer knows from this that its batch is in the log. */
 export const isStored = (

@@ -12,13 +12,13 @@ export const BATCHES = 200;
 
 /** The findings of a seed, how to run it again, and where its trace is kept; null: there are none. */
 export function reportOf(run: Run): string | null {
-  const { seed, batches, archives, isClosed, groups, splits, findings } = run;
+  const { seed, batches, archives, isClosed, shards, splits, findings } = run;
   if (findings.length === 0) return null;
   const options = [
     batches === BATCHES ? "" : ` --batches ${batches}`,
     archives ? " --archive" : "",
     isClosed ? " --auth" : "",
-    groups > 1 ? ` --groups ${groups}` : "",
+    shards > 1 ? ` --shards ${shards}` : "",
     splits ? " --splits" : "",
   ];
   const more = findings.length > shownMax ? [`and ${findings.length - shownMax} more`] : [];

@@ -7,13 +7,13 @@ import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withGroups, withHangs } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withHangs, withShards } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
-import { groupQuery, groupsNow } from "./world/groups.ts";
 import { flawsLeft } from "./world/healing.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readPullers, readReplicas } from "./world/replicas.ts";
 import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
+import { shardQuery, shardsNow } from "./world/shards.ts";
 import { until } from "./world/until.ts";
 
 /** The result of one seed. */
@@ -24,8 +24,8 @@ export interface Run {
   readonly archives: boolean;
   /** Whether the cluster refused requests without a token. */
   readonly isClosed: boolean;
-  /** How many Raft groups the cluster began with. */
-  readonly groups: number;
+  /** How many shards the cluster began with. */
+  readonly shards: number;
   /** Whether they split. */
   readonly splits: boolean;
   /** The findings; empty: nothing was wrong. */
@@ -49,7 +49,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
   const drawn = drawPlan(seed, batches);
   const plan = cluster.isDistant ? withHangs(drawn, batches) : drawn;
   const whole = cluster.archives ? withArchive(plan, batches) : plan;
-  const spread = cluster.groups > 1 ? withGroups(whole, cluster.groups) : whole;
+  const spread = cluster.shards > 1 ? withShards(whole, cluster.shards) : whole;
   const scene = new Scene(cluster.splits ? withSplits(spread, batches, cluster) : spread, cluster);
   const { history, findings } = await outcomeInTime(scene);
   for (const finding of findings) scene.say(() => `FINDING ${finding}`);
@@ -59,7 +59,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     batches,
     archives: cluster.archives,
     isClosed: cluster.isClosed,
-    groups: cluster.groups,
+    shards: cluster.shards,
     splits: cluster.splits,
     findings,
     history,
@@ -93,7 +93,7 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
     history = scene.historyWith(await play(scene, work));
     scene.marks.count(`deepest call ${(await scene.cluster.platform.usage()).depth}`);
     findings.push(...judge(history));
-    findings.push(...(await findingsInGroups(scene)));
+    findings.push(...(await findingsInShards(scene)));
     if (scene.cluster.splits) findings.push(...(await pullersLeft(scene.cluster)));
     else await deleteLogs(scene);
   } catch (error) {
@@ -103,36 +103,36 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
   return { history, findings };
 }
 
-/** Judges each group at rest. A split that was still under way adds a group before its old group falls asleep. */
-async function findingsInGroups(scene: Scene): Promise<readonly string[]> {
+/** Judges each shard at rest. A split that was still under way adds a shard before its old shard falls asleep. */
+async function findingsInShards(scene: Scene): Promise<readonly string[]> {
   const findings = new Map<string, readonly string[]>();
   for (;;) {
-    const groups = await groupsNow(scene.cluster.url);
-    const next = groups.find(({ id }) => !findings.has(id));
+    const shards = await shardsNow(scene.cluster.url);
+    const next = shards.find(({ id }) => !findings.has(id));
     if (next === undefined) break;
-    const where = groups.length > 1 ? `group ${next.id}: ` : "";
+    const where = shards.length > 1 ? `shard ${next.id}: ` : "";
     findings.set(
       next.id,
       (await findingsAtRest(scene, next.id)).map((finding) => where + finding),
     );
   }
-  if (scene.cluster.splits) scene.marks.count(`ended with ${findings.size} groups`);
+  if (scene.cluster.splits) scene.marks.count(`ended with ${findings.size} shards`);
   return [...findings.values()].flat();
 }
 
-/** In the end, each node of a new group is born or has given up. Any other would keep its alarm, and be billed, for ever. */
+/** In the end, each node of a new shard is born or has given up. Any other would keep its alarm, and be billed, for ever. */
 async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string[]> {
   await until(() => readPullers(directory).length === 0, PATIENCE_MS, 500);
   return readPullers(directory).map((node) => `the node ${node} still pulls`);
 }
 
-/** Once nothing is left to do, a group has healed, falls asleep, and all its members have the same rows. */
-async function findingsAtRest(scene: Scene, group: string): Promise<readonly string[]> {
+/** Once nothing is left to do, a shard has healed, falls asleep, and all its members have the same rows. */
+async function findingsAtRest(scene: Scene, shard: string): Promise<readonly string[]> {
   const { url, directory } = scene.cluster;
-  const flaws = await flawsLeft(scene, group);
+  const flaws = await flawsLeft(scene, shard);
   if (flaws.length > 0) return flaws;
-  if (!(await until(async () => (await statusOf(url, groupQuery(group))).asleep, PATIENCE_MS)))
+  if (!(await until(async () => (await statusOf(url, shardQuery(shard))).asleep, PATIENCE_MS)))
     return ["the cluster does not come to rest"];
-  const { voters } = (await statusOf(url, groupQuery(group))).configuration;
-  return judgeReplicas(readReplicas(directory, group).filter(({ node }) => voters.includes(node)));
+  const { voters } = (await statusOf(url, shardQuery(shard))).configuration;
+  return judgeReplicas(readReplicas(directory, shard).filter(({ node }) => voters.includes(node)));
 }

@@ -145,7 +145,7 @@ describe("a producer", () => {
     expect(server.log.values).toEqual([1]);
   });
 
-  it("opens a new session if its log is in another group, and stores each batch once", async () => {
+  it("opens a new session if its log is in another shard, and stores each batch once", async () => {
     const { server, log } = scene("moved", "moved", "moved", "unanswered");
     expect(await append(log.producer(single), 1, 2, 3)).toEqual([0, 1, 2]);
     expect(server.log.values).toEqual([1, 2, 3]);

@@ -9,14 +9,14 @@ const cluster = useCluster();
 
 const names = Array.from({ length: 60 }, (_, at) => `log-${at}`);
 const [stays = "", lowName = ""] = names.filter((name) => slotOf(name) < 0x8000);
-// These slots move twice: to the group `8`, and on to the group `c`.
+// These slots move twice: to the shard `8`, and on to the shard `c`.
 const [moves = "", highName = "", quiet = ""] = names.filter((name) => slotOf(name) >= 0xc000);
 
 const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
 const values = (records: AsyncIterable<{ readonly json?: unknown }>) =>
   Array.fromAsync(records, ({ json }) => json);
 
-/** A session that follows the log `moves`. Throws if a node that lags has led it to the log's old group. */
+/** A session that follows the log `moves`. Throws if a node that lags has led it to the log's old shard. */
 async function sessionWithTail(): Promise<Socket> {
   const session = new Socket(cluster.url, `/v1/sessions?log=${moves}`);
   await session.until("welcome");
@@ -27,11 +27,11 @@ async function sessionWithTail(): Promise<Socket> {
   throw new Error(JSON.stringify(session.said));
 }
 
-/** Splits the group of the log `moves`. Returns a session of that group, once it has said that the log has moved. */
-async function split(group: string): Promise<Socket> {
+/** Splits the shard of the log `moves`. Returns a session of that shard, once it has said that the log has moved. */
+async function split(shard: string): Promise<Socket> {
   const session = await vi.waitFor(sessionWithTail, 60_000);
-  const path = `/v1/cluster/groups/${group}/splits`;
-  // The group refuses until its last split is complete.
+  const path = `/v1/cluster/shards/${shard}/splits`;
+  // The shard refuses until its last split is complete.
   await expect.poll(async () => (await send(cluster.url, "POST", path)).status).toBe(202);
   await session.until("moved");
   return session;

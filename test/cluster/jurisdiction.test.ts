@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { groupsIn } from "../../src/client/wording/health.ts";
+import { shardsIn } from "../../src/client/wording/health.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { Receiver } from "../dispatcher/receiver.ts";
 import { Program } from "../tools/cli/program.ts";
@@ -29,7 +29,7 @@ async function send({ url }: LocalCluster, vars: object, route: string, json?: o
   return `${response.status} ${error?.message ?? detail}`.trim();
 }
 
-/** Requests of each kind, for logs of all groups. */
+/** Requests of each kind, for logs of all shards. */
 const requests: readonly (readonly [string, object?])[] = [
   ["GET /readyz"],
   ["GET /v1/cluster"],
@@ -55,7 +55,7 @@ describe("a Worker with a jurisdiction", () => {
     const { id, ...object } = JSON.parse(message.slice("object ".length));
     objects.set(id, object);
   };
-  const local = useCluster({ entryPoint, onLog, vars: { ...eu, ...timing, GROUPS: "2" } });
+  const local = useCluster({ entryPoint, onLog, vars: { ...eu, ...timing, SHARDS: "2" } });
   const reason = 'Set JURISDICTION = "eu" again';
   const client = () => new Timberline({ url: local.url });
   const namesIn = (where: string) =>
@@ -79,11 +79,11 @@ describe("a Worker with a jurisdiction", () => {
     expect(await send(local, {}, `DELETE ${subscription}`)).toBe("204");
     await client()
       .cluster()
-      .changeMembers({ add: [{ region: "eeur" }], remove: [3] }, { group: "8" });
+      .changeMembers({ add: [{ region: "eeur" }], remove: [3] }, { shard: "8" });
     await client().cluster().split();
     const state = async () =>
-      groupsIn(await client().cluster().status()).map(
-        (group) => group.leader !== null && group.split === undefined,
+      shardsIn(await client().cluster().status()).map(
+        (shard) => shard.leader !== null && shard.split === undefined,
       );
     await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);
 
@@ -96,7 +96,7 @@ describe("a Worker with a jurisdiction", () => {
   test("shows it in the status, and the doctor accepts two nodes in a region", async () => {
     expect(await client().cluster().status()).toMatchObject({ name: "main", jurisdiction: "eu" });
     const program = new Program(local.directory, { TIMBERLINE_URL: local.url });
-    expect((await program.run("status")).stdout).toMatch(/^main {2}jurisdiction eu {2}3 groups/);
+    expect((await program.run("status")).stdout).toMatch(/^main {2}jurisdiction eu {2}3 shards/);
     expect((await program.run("doctor")).stdout).toMatch(
       /^ok +regions +weur, eeur: in the jurisdiction eu\.$/m,
     );
@@ -136,7 +136,7 @@ describe("a Worker with a jurisdiction", () => {
   });
 
   test("purges an earlier cluster only in its jurisdiction, and its marks too", async () => {
-    const old = { CLUSTER: "old", GROUPS: "1", isNew: true };
+    const old = { CLUSTER: "old", SHARDS: "1", isNew: true };
     const purge = (vars: object) =>
       send(local, vars, "POST /v1/cluster/purge?timeout_ms=60000", { name: "old" });
     expect(await send(local, old, "GET /v1/logs")).toBe("200");

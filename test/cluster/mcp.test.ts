@@ -5,7 +5,7 @@ import { Timberline } from "../../src/client/index.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const vars = { ADMIN_TOKEN: "an-administrator", JWT_SECRET: "a secret of a good length, for tests" };
-const local = useCluster({ nodes: 1, vars: { ...vars, MCP: "on", GROUPS: "2" } });
+const local = useCluster({ nodes: 1, vars: { ...vars, MCP: "on", SHARDS: "2" } });
 const admin = () => new Timberline({ url: local.url, token: vars.ADMIN_TOKEN });
 
 describe.each([
@@ -43,7 +43,7 @@ describe.each([
     expect((await writer.client.listTools()).tools).toMatchObject([{ name: "append_records" }]);
   });
 
-  test("lists the logs of all groups, page by page", async () => {
+  test("lists the logs of all shards, page by page", async () => {
     const names = [0, 1, 2, 3, 4, 5].map((n) => `${mode}/list/${n}`);
     for (const name of names) await admin().log(name).create();
     const { call } = await connect(`${mode}/list/`);

@@ -8,7 +8,7 @@ import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, send } from "./requests.ts";
 
 /** A restart with another `CLUSTER` is a deployment. */
-const vars = { CLUSTER: "main", GROUPS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_VOLUME_BYTES: "2000" };
+const vars = { CLUSTER: "main", SHARDS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_VOLUME_BYTES: "2000" };
 const cluster = useCluster({ vars });
 
 const volumes = (): readonly string[] => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs"));
@@ -37,7 +37,7 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   await fill();
   const old = volumes();
   for (const id of [2, 3])
-    await fetch(`${url}/v1/local/nodes/${id}/abort?erase=true&group=8`, { method: "POST" });
+    await fetch(`${url}/v1/local/nodes/${id}/abort?erase=true&shard=8`, { method: "POST" });
   await cluster.stop();
   vars.CLUSTER = "main2";
   await cluster.start();
@@ -49,7 +49,7 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   expect((await program.run("purge", "main2", "--confirm", "main2")).stderr).toContain("this Worker serves");
   expect(await program.run("purge", "main", "--confirm", "main")).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/^Erased main: \d nodes in 2 groups, and [1-9]\d* volumes? of the archive/),
+    stdout: expect.stringMatching(/^Erased main: \d nodes in 2 shards, and [1-9]\d* volumes? of the archive/),
   });
   expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing was erased");
 
@@ -59,6 +59,6 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   for await (const { data } of new Timberline({ url }).log("a").read()) texts.push(data);
   expect(texts).toEqual(Array.from({ length: 10 }, (_, seq) => textOf(seq)));
   await cluster.stop();
-  // Each group of the new cluster has three nodes and a witness.
+  // Each shard of the new cluster has three nodes and a witness.
   expect(holding("TimberlineNode")).toBe(8);
 });

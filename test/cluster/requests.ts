@@ -32,7 +32,7 @@ interface Status {
     readonly state: string;
     readonly append_share?: number;
   }[];
-  readonly groups?: readonly { readonly id: string }[];
+  readonly shards?: readonly { readonly id: string }[];
 }
 
 interface Page {

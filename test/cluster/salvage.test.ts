@@ -16,13 +16,13 @@ function asInRunbook(command: string, directory: string): readonly string[] {
   return line.split(" ").map((word) => (word.endsWith(".backup") ? join(directory, word) : word));
 }
 
-/** A name that belongs to the k-th of four groups. */
+/** A name that belongs to the k-th of four shards. */
 const nameIn = (k: number, prefix: string): string =>
   Array.from({ length: 60 }, (_, at) => prefix + at).find((name) => slotOf(name) >> 14 === k) ?? "";
 
-const logs = [0, 1, 2, 3].map((group) => nameIn(group, "log"));
-/** Each fork has a name of the next group, and so an alias. */
-const forks = [0, 1, 2, 3].map((group) => nameIn((group + 1) % 4, "fork"));
+const logs = [0, 1, 2, 3].map((shard) => nameIn(shard, "log"));
+/** Each fork has a name of the next shard, and so an alias. */
+const forks = [0, 1, 2, 3].map((shard) => nameIn((shard + 1) % 4, "fork"));
 const batches = 12;
 
 /** Sends the batch with this number, as a producer does. Returns where it is, and whether the log had it before. */
@@ -74,11 +74,11 @@ async function seen(url: string) {
 }
 
 test.each([
-  ["the first group", "0", null],
-  ["a group that is splitting", "4", "6"],
-])("the runbook brings everything back after %s has lost two of its three nodes", async (_, group, into) => {
+  ["the first shard", "0", null],
+  ["a shard that is splitting", "4", "6"],
+])("the runbook brings everything back after %s has lost two of its three nodes", async (_, shard, into) => {
   const vars: Record<string, string> = {
-    GROUPS: "4",
+    SHARDS: "4",
     ARCHIVE_AFTER_BYTES: "40000",
     ARCHIVE_VOLUME_BYTES: "60000",
   };
@@ -88,7 +88,7 @@ test.each([
   await cluster.start();
   const { url, directory } = cluster;
   const post = (path: string) => fetch(url + path, { method: "POST" });
-  const status = () => new Timberline({ url }).cluster().status({ group });
+  const status = () => new Timberline({ url }).cluster().status({ shard });
   const program = new Program(directory, { TIMBERLINE_URL: url });
   await fill(url);
   await expect
@@ -100,19 +100,19 @@ test.each([
     ...forks.map(() => 4),
   ]);
   if (into !== null) {
-    await post(`/faults/3/down?group=${into}`);
-    await new Timberline({ url }).cluster().split({ group });
+    await post(`/faults/3/down?shard=${into}`);
+    await new Timberline({ url }).cluster().split({ shard });
     await expect.poll(async () => (await status()).split).toMatchObject({ into, step: "copying" });
   }
   await expect
     .poll(async () => new Set((await status()).members.map(({ lastIndex }) => lastIndex)).size)
     .toBe(1);
-  await Promise.all([1, 2].map((node) => post(`/v1/local/nodes/${node}/abort?erase=true&group=${group}`)));
+  await Promise.all([1, 2].map((node) => post(`/v1/local/nodes/${node}/abort?erase=true&shard=${shard}`)));
 
   const salvage = await program.run(...asInRunbook("backup", directory));
   expect(salvage).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining(`Group ${group}: read from node 3,`),
+    stdout: expect.stringContaining(`Shard ${shard}: read from node 3,`),
   });
   expect(salvage.stdout.match(/read as usual/g)).toHaveLength(3);
   await cluster.stop();

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { sign } from "hono/jwt";
 import { beforeAll, expect, test } from "vitest";
 import { type Cluster, Timberline } from "../../src/client/index.ts";
-import { groupsIn } from "../../src/client/wording/health.ts";
+import { shardsIn } from "../../src/client/wording/health.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 
@@ -26,24 +26,24 @@ beforeAll(async () => {
   }
 });
 
-/** The status of an answer, and the name of its problem. `path` is below the groups of `main`. */
+/** The status of an answer, and the name of its problem. `path` is below the shards of `main`. */
 async function send(method: string, path: string, token = vars.ADMIN_TOKEN): Promise<string> {
   const headers = { Authorization: `Bearer ${token}` };
-  const response = await fetch(`${local.url}/v1/cluster/groups/${path}`, { method, headers });
+  const response = await fetch(`${local.url}/v1/cluster/shards/${path}`, { method, headers });
   const { type = "" } = JSON.parse((await response.text()) || "{}");
   return `${response.status} ${type.split("/").at(-1)}`.trim();
 }
 
-const ids = async () => groupsIn(await cluster.status()).map(({ id }) => id);
+const ids = async () => shardsIn(await cluster.status()).map(({ id }) => id);
 
-async function split(group: string): Promise<void> {
-  const { into } = await cluster.split({ group });
-  const state = async () => groupsIn(await cluster.status()).filter(({ id }) => id === group || id === into);
+async function split(shard: string): Promise<void> {
+  const { into } = await cluster.split({ shard });
+  const state = async () => shardsIn(await cluster.status()).filter(({ id }) => id === shard || id === into);
   const settled = expect.toSatisfy(({ leader, split }) => leader !== null && split === undefined);
   await expect.poll(state, { interval: 200 }).toEqual([settled, settled]);
 }
 
-test("only an administrator of all logs may split or cancel, and only a group that exists", async () => {
+test("only an administrator of all logs may split or cancel, and only a shard that exists", async () => {
   const tokens = [
     { actions: ["read", "append"], prefix: "" },
     { actions: ["admin"], prefix: "acme/" },
@@ -57,49 +57,49 @@ test("only an administrator of all logs may split or cancel, and only a group th
     expect(await send("POST", `${id}/splits`)).toBe("400 invalid-request");
     expect(await send("DELETE", `0/splits/${id}`)).toBe("400 invalid-request");
   }
-  expect(await send("POST", "8/splits")).toBe("404 group-not-found");
+  expect(await send("POST", "8/splits")).toBe("404 shard-not-found");
   expect(await send("DELETE", "0/splits/8")).toBe("409 split-refused");
-  expect(JSON.stringify(await cluster.status())).not.toMatch(/group|split|overload/);
+  expect(JSON.stringify(await cluster.status())).not.toMatch(/shard|split|overload/);
 });
 
 test("a split that waits for a node shows that, allows no second one, and can be cancelled", async () => {
-  await fetch(`${local.url}/faults/3/down?group=8`, { method: "POST" });
+  await fetch(`${local.url}/faults/3/down?shard=8`, { method: "POST" });
   expect(await cluster.split()).toEqual({ into: "8" });
   await expect
     .poll(async () => (await cluster.status()).split, { interval: 200 })
     .toMatchObject({ into: "8", step: "copying", waitsFor: [{ id: 3 }] });
   expect(await cluster.metrics()).toContain(
-    'timberline_group_split_step_seconds{cluster="main",group="0",into="8",step="copying"} ',
+    'timberline_shard_split_step_seconds{cluster="main",shard="0",into="8",step="copying"} ',
   );
   expect(await send("POST", "0/splits")).toBe("409 split-refused");
-  expect(await program.run("groups", "cancel")).toMatchObject({
+  expect(await program.run("shards", "cancel")).toMatchObject({
     code: 0,
-    stdout: "The split is cancelled, and group 0 keeps all its logs.\n",
+    stdout: "The split is cancelled, and shard 0 keeps all its logs.\n",
   });
   expect(await send("DELETE", "0/splits/8")).toBe("204");
-  expect(JSON.stringify(await cluster.status())).not.toMatch(/group|split/);
+  expect(JSON.stringify(await cluster.status())).not.toMatch(/shard|split/);
 });
 
 test("the next split takes another id, and the status and the bootstrap go on working", async () => {
-  expect(await program.run("groups", "split")).toMatchObject({
+  expect(await program.run("shards", "split")).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/the new group 8001 .* 2 groups now/),
+    stdout: expect.stringMatching(/the new shard 8001 .* 2 shards now/),
   });
   expect(await ids()).toEqual(["0", "8001"]);
   expect((await fetch(`${local.url}/readyz`)).status).toBe(200);
-  expect(await cluster.metrics()).toContain('timberline_groups{cluster="main"} 2\n');
+  expect(await cluster.metrics()).toContain('timberline_shards{cluster="main"} 2\n');
   expect(await send("DELETE", "0/splits/8001")).toBe("409 split-refused");
 });
 
-test("a new group that has had no request yet splits too, and its members can be changed", async () => {
+test("a new shard that has had no request yet splits too, and its members can be changed", async () => {
   await split("8001");
-  const { added } = await cluster.changeMembers({ add: [{ region: "oc" }], remove: [3] }, { group: "c" });
+  const { added } = await cluster.changeMembers({ add: [{ region: "oc" }], remove: [3] }, { shard: "c" });
   await expect
-    .poll(async () => (await cluster.status({ group: "c" })).configuration, { interval: 200 })
+    .poll(async () => (await cluster.status({ shard: "c" })).configuration, { interval: 200 })
     .toMatchObject({ state: "stable", voters: [1, 2, ...added] });
 });
 
-test("a group gets no smaller than a sixteenth, and each log still has its record", async () => {
+test("a shard gets no smaller than a sixteenth, and each log still has its record", async () => {
   for (const _ of [4, 2, 1]) await split("0");
   await expect(cluster.split()).rejects.toMatchObject({
     problem: { kind: "split-refused", detail: expect.stringContaining("at most 16") },

@@ -26,7 +26,7 @@ const run = (cwd: string, ...args: string[]): Run =>
 /** On a port that no other program can take meanwhile. */
 const start = (...options: string[]) => run(process.cwd(), "dev", "--port", "0", ...options);
 
-/** What the first group of the pattern found in its output, or all of it. */
+/** What the first shard of the pattern found in its output, or all of it. */
 async function untilSaid(server: Run, pattern: RegExp): Promise<string> {
   const [all, first = all] = await server.until("stdout", pattern);
   return first;
@@ -90,7 +90,7 @@ describe("npm start", () => {
   test("remembers how many nodes a cluster has", () => {
     const data = join(directory, "five");
     mkdirSync(data);
-    writeFileSync(join(data, "cluster.json"), JSON.stringify({ nodes: 5, groups: 1, pid: 1, url: null }));
+    writeFileSync(join(data, "cluster.json"), JSON.stringify({ nodes: 5, shards: 1, pid: 1, url: null }));
     const locked = lockDataDirectory(data, null);
     locked.unlock();
     expect(locked.nodes).toBe(5);

@@ -185,10 +185,10 @@ describe("a session", () => {
   });
 });
 
-test("with two groups, a session serves the logs of one, forks too, and the client reaches them all", async () => {
-  await using two = await startTimberline({ vars: { GROUPS: "2" } });
+test("with two shards, a session serves the logs of one, forks too, and the client reaches them all", async () => {
+  await using two = await startTimberline({ vars: { SHARDS: "2" } });
   const client = new Timberline({ url: two.url });
-  // `orders` and `copy` have slots of the first group, and `source` has one of the second.
+  // `orders` and `copy` have slots of the first shard, and `source` has one of the second.
   for (const log of ["orders", "source"]) await client.log(log).create();
   const sessionFor = async (log: string): Promise<Socket> => {
     const session = new Socket(two.url, `/v1/sessions?log=${log}`);

@@ -55,9 +55,9 @@ test.each([
   expect(shown("Time", before, member(1, { up: 1, ...counts }))).toEqual(times);
 });
 
-test("a reading has only the nodes of its group", () => {
-  const inGroup = (id: string, requests: number): string =>
-    member(1, { up: 1, requests }).replaceAll(",node=", `,group="${id}",node=`);
-  const text = inGroup("0", 3) + inGroup("8", 5);
+test("a reading has only the nodes of its shard", () => {
+  const inShard = (id: string, requests: number): string =>
+    member(1, { up: 1, requests }).replaceAll(",node=", `,shard="${id}",node=`);
+  const text = inShard("0", 3) + inShard("8", 5);
   expect(["0", "8"].map((id) => new Reading(text, id).sum("requests", "1"))).toEqual([3, 5]);
 });

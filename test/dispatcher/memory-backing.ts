@@ -21,7 +21,7 @@ export type Mishap = "lost-before" | "lost-after" | "late" | "no-leader" | (() =
 
 /** A cluster without consensus: all of its entries are committed. Its decisions and its reads are the real ones. */
 export class MemoryBacking implements Backing {
-  readonly groups = [0];
+  readonly shards = [0];
   /** The leader's clock, ms since the epoch. */
   now = 1_000_000;
   readonly commands: Command[] = [];

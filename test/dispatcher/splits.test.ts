@@ -11,7 +11,7 @@ const [low = "", otherLow = ""] = namesIn(0, "events/");
 const [high = "", otherHigh = ""] = namesIn(3, "events/");
 const [wakeStream = ""] = namesIn(3, "wake/");
 const pull = { type: "pull-wake", pattern: "events/*", wake_stream: wakeStream };
-const allNodes = ["main", "main~8", "main~c"].flatMap((group) => [1, 2, 3].map((id) => `${group}/${id}`));
+const allNodes = ["main", "main~8", "main~c"].flatMap((shard) => [1, 2, 3].map((id) => `${shard}/${id}`));
 
 let nodes: FleetNodes;
 let stage: Stage<Backing>;
@@ -37,7 +37,7 @@ beforeEach(async () => {
   for (const path of [wakeStream, low, high]) await stage.create(path);
 });
 
-/** Appends as a Worker does, so that the dispatcher learns nothing of the groups. */
+/** Appends as a Worker does, so that the dispatcher learns nothing of the shards. */
 async function append(path: string): Promise<void> {
   const backing = newBacking();
   await backing.command(createCommand(path));
@@ -70,7 +70,7 @@ async function expectWake(stream: string): Promise<void> {
   );
 }
 
-test("a dispatcher that began with one group follows two splits, and the cursors stay", async () => {
+test("a dispatcher that began with one shard follows two splits, and the cursors stay", async () => {
   await append(high);
   await newBacking().command(
     createCommand(otherLow, { fork: { sourceName: high, anchor: null, subOffset: 0, at: null } }),
@@ -93,7 +93,7 @@ test.each(["names", "ends"])("a split just before the query for %s hides no stre
   expect(await cursors()).toEqual({ [low]: 0, [high]: 1 });
 });
 
-test("a new stream that both groups list is linked once", async () => {
+test("a new stream that both shards list is linked once", async () => {
   await stage.put("sub", pull);
   await append(otherHigh);
   const happen = async (): Promise<void> => {
@@ -108,7 +108,7 @@ test("a new stream that both groups list is linked once", async () => {
 test.each([
   ["gets its log", isCommand("create")],
   ["is stored", isCommand("document")],
-])("a group reports if it splits off just before the first subscription %s", async (_, matches) => {
+])("a shard reports if it splits off just before the first subscription %s", async (_, matches) => {
   nodes.events.push({ when: "before", matches, happen: () => nodes.split() });
   await stage.put("sub", pull);
   await report();
@@ -127,7 +127,7 @@ test("a record from just before the split wakes, although the old leader dies be
   await expectWake(high);
 });
 
-test("an alarm takes few subscriptions while a group may still name others", async () => {
+test("an alarm takes few subscriptions while a shard may still name others", async () => {
   for (let at = 0; at < 10; at += 1) await stage.put(`sub-${at}`, pull);
   nodes.split();
   stage = new Stage(newBacking());

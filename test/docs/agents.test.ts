@@ -73,7 +73,7 @@ beforeAll(async () => {
   runtime = await startRuntime({
     ...{ name: "agents", script: outputFiles[0]?.text ?? "", compatibilityDate, data: directory, port: 0 },
     objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
-    vars: { LOCAL: "on", REGIONS: "weur", GROUPS: "2" },
+    vars: { LOCAL: "on", REGIONS: "weur", SHARDS: "2" },
     // The wrapper has no methods for RPC, so `entry` leaves the agent out of it.
     strict: false,
   });

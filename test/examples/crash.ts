@@ -1,10 +1,10 @@
-import { groupIdAt, SLOTS, slotOf } from "../../src/core/log/slot.ts";
+import { SLOTS, shardIdAt, slotOf } from "../../src/core/log/slot.ts";
 import { currentLeader, untilServed } from "../../src/tools/local/requests.ts";
 
-/** Crashes the leader that has a log, in a local cluster that began with this many groups. */
-export async function crashLeaderOf(url: string, log: string, groups: number): Promise<void> {
+/** Crashes the leader that has a log, in a local cluster that began with this many shards. */
+export async function crashLeaderOf(url: string, log: string, shards: number): Promise<void> {
   const slot = slotOf(log);
-  const query = `?group=${groupIdAt(slot - (slot % (SLOTS / groups)))}`;
+  const query = `?shard=${shardIdAt(slot - (slot % (SLOTS / shards)))}`;
   const { leader } = await currentLeader(url, {}, query);
   await untilServed(new URL(`/v1/local/nodes/${leader}/abort${query}`, url), { method: "POST" });
 }

@@ -58,8 +58,8 @@ test("a work queue: a worker is killed, and another one does its job; a bad job 
   expect(begun().toSorted()).toEqual(["b", "bad", "bad", "c"]);
 });
 
-test("the queue and the store run on a cluster with eight groups", async () => {
-  await using eight = await startTimberline({ nodes: 1, vars: { GROUPS: "8" } });
+test("the queue and the store run on a cluster with eight shards", async () => {
+  await using eight = await startTimberline({ nodes: 1, vars: { SHARDS: "8" } });
   const client = new Timberline({ url: eight.url });
   const [queue, store] = [new Queue(client, "jobs", [0, 0]), new Store(client)];
   await store.set("job", "new");

@@ -6,11 +6,11 @@ import { useCluster } from "../cluster/local-cluster.ts";
 import { crashLeaderOf } from "./crash.ts";
 
 const entryPoint = fileURLToPath(new URL("../../examples/projects/key-value/worker.ts", import.meta.url));
-/** With two groups, the commands and the snapshots of most of these stores have different leaders. */
-const groups = 2;
-const cluster = useCluster({ entryPoint, vars: { GROUPS: String(groups) } });
+/** With two shards, the commands and the snapshots of most of these stores have different leaders. */
+const shards = 2;
+const cluster = useCluster({ entryPoint, vars: { SHARDS: String(shards) } });
 
-const crashLeader = (store: string) => crashLeaderOf(cluster.url, `${store}/commands`, groups);
+const crashLeader = (store: string) => crashLeaderOf(cluster.url, `${store}/commands`, shards);
 
 /** An instance with a memory of its own, as another process or isolate has. */
 const instance = (name: string) => new Store(new Timberline({ url: cluster.url }), name);

@@ -19,12 +19,12 @@ beforeAll(async () => {
     body: '{"position":0}',
   });
   text = await (await fetch(new URL("/metrics?consumers=watched&tenants=w", cluster.url))).text();
-  // The metrics of groups appear with the first split.
-  await untilServed(new URL("/v1/cluster/groups/0/splits", cluster.url), { method: "POST" });
+  // The metrics of shards appear with the first split.
+  await untilServed(new URL("/v1/cluster/shards/0/splits", cluster.url), { method: "POST" });
   const all = await vi.waitFor(
     async () => {
       const later = await (await fetch(new URL("/metrics", cluster.url))).text();
-      expect(later).toContain("timberline_groups");
+      expect(later).toContain("timberline_shards");
       return text + later;
     },
     { timeout: 60_000, interval: 200 },

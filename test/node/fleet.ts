@@ -94,7 +94,7 @@ class Host extends FakeHost {
   }
 }
 
-/** Whole nodes of any number of groups, with disks that take no time. `main` has three, and node 1 leads it. */
+/** Whole nodes of any number of shards, with disks that take no time. `main` has three, and node 1 leads it. */
 export class Fleet {
   readonly options: NodeOptions;
   readonly archive: MemoryBucket | null;

@@ -35,7 +35,7 @@ const plainOptions: NodeOptions = {
     rule: { afterBytes: null, afterAgeMs: null },
     ...{ volumeBytes: 100, partBytes: 50, lookMs: 100, retryMs: 1_000, patrolMs: 10_000 },
   },
-  split: { groupsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
+  split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };
 
 export { plainOptions as options };

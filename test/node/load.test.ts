@@ -178,7 +178,7 @@ describe("a node refuses, with a reason of its own,", () => {
   });
 });
 
-it("a leader that has no room for readers still gives a new group its rows", () => {
+it("a leader that has no room for readers still gives a new shard its rows", () => {
   const fleet = filled({ ...options, readersMax: 2 });
   const waiting = { ...page({ at: "tail" }, 600_000), consistency: "local" } as const;
   fleet.ask("main/1", doing(createCommand("a")));

@@ -82,20 +82,20 @@ describe("following the writers", () => {
 });
 
 describe("the plan", () => {
-  it("paid: a node fills its object, and groups split by themselves", () => {
-    expect(optionsFrom({ PLAN: "paid", GROUPS: "16" })).toMatchObject({
+  it("paid: a node fills its object, and shards split by themselves", () => {
+    expect(optionsFrom({ PLAN: "paid", SHARDS: "16" })).toMatchObject({
       storageBytesMax: 10e9,
-      split: { groupsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
+      split: { shardsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
     });
   });
 
   it.each([
     [{}, 1e9],
     [{ REGIONS: "wnam,enam,weur,eeur,apac" }, 1e9],
-    [{ REGIONS: "wnam,enam,weur,eeur,apac", GROUPS: "4" }, 250e6],
-    [{ GROUPS: "2" }, 833_333_333],
-  ])("free: the nodes of %j fit the account, and no group splits by itself", (given, storageBytesMax) => {
-    expect(optionsFrom(given)).toMatchObject({ storageBytesMax, split: { groupsMax: 1 } });
+    [{ REGIONS: "wnam,enam,weur,eeur,apac", SHARDS: "4" }, 250e6],
+    [{ SHARDS: "2" }, 833_333_333],
+  ])("free: the nodes of %j fit the account, and no shard splits by itself", (given, storageBytesMax) => {
+    expect(optionsFrom(given)).toMatchObject({ storageBytesMax, split: { shardsMax: 1 } });
   });
 
   it("limits a local node too, however large the disk is", () => {

@@ -130,7 +130,7 @@ describe("the leader replaces, in the same region,", () => {
   it.each([
     ["a follower", "main/2", "main/1", [1, 3, 4], "enam"],
     ["the leader before it", "main/1", "main/2", [2, 3, 4], "wnam"],
-  ])("%s that finds damage while the group sleeps", (_, node, other, voters, region) => {
+  ])("%s that finds damage while the shard sleeps", (_, node, other, voters, region) => {
     const fleet = filled();
     fleet.pass(1_000);
     fleet.damage(node, wrongBatch);
@@ -162,7 +162,7 @@ describe("the leader replaces, in the same region,", () => {
     });
   });
 
-  it("a member that was absent for long, and comes back empty to a sleeping group", () => {
+  it("a member that was absent for long, and comes back empty to a sleeping shard", () => {
     const fleet = filled();
     fleet.passes = without("main/3");
     fleet.ask("main/1", batch(low, 3));
@@ -250,7 +250,7 @@ describe("a split", () => {
   });
 
   it.each([1, 2])(
-    "ends although new node %i loses its storage before its birth, and nobody uses the new group",
+    "ends although new node %i loses its storage before its birth, and nobody uses the new shard",
     (id) => {
       const fleet = filled();
       splitWithout(fleet, [`main~8/${id}`]);

@@ -33,7 +33,7 @@ test("a split is not cancelled once the logs have moved, even if all new nodes l
   expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { kind: "appended" } });
 });
 
-test("a new group needs nothing of the old one after its birth: it clears, and splits again", () => {
+test("a new shard needs nothing of the old one after its birth: it clears, and splits again", () => {
   const fleet = filled();
   fleet.ask("main/1", { kind: "split" });
   fleet.until(() => newNodes.every((node) => isBorn(fleet, node)));
@@ -46,7 +46,7 @@ test("a new group needs nothing of the old one after its birth: it clears, and s
 describe("no member denies a split that has happened, because a salvage may have only that member", () => {
   const leads = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.role === "leader";
 
-  /** The others go on for a while without one member. Returns whether a new group runs, and whether that member knows of a split. */
+  /** The others go on for a while without one member. Returns whether a new shard runs, and whether that member knows of a split. */
   function without(fleet: Fleet, member: string): readonly boolean[] {
     cutOff(fleet, member);
     fleet.pass(4_000);

@@ -100,7 +100,7 @@ test("a follower whose plan is hidden by a wrong column makes no new node give u
   splitWithout(fleet, newNodes);
   fleet.pass(100);
   const { database } = fleet.host("main/2");
-  database.sql.exec("UPDATE entries SET name = 'other' WHERE name = '_groups'");
+  database.sql.exec("UPDATE entries SET name = 'other' WHERE name = '_shards'");
   database.markDurable(database.written);
   fleet.restart("main/2");
   fleet.passes = () => true;
@@ -165,8 +165,8 @@ describe("a node that has a step damaged or hidden", () => {
 
   test.each([
     "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE 'g#%:planned'",
-    "UPDATE entries SET name = 'other' WHERE name = '_groups'",
-    "UPDATE entries SET log = log + 64 WHERE name = '_groups'",
+    "UPDATE entries SET name = 'other' WHERE name = '_shards'",
+    "UPDATE entries SET log = log + 64 WHERE name = '_shards'",
     "UPDATE entries SET log = log + 64 WHERE key LIKE 'g#%:cleared'",
     "UPDATE entries SET key = 'g#32768:cancelled' WHERE key LIKE 'g#%:cleared'",
     "UPDATE entries SET removes = 1 WHERE key LIKE 'g#%:split'",
@@ -186,7 +186,7 @@ describe("a node that has a step damaged or hidden", () => {
     (change) => {
       const fleet = splitOnce();
       const { lastIndex } = fleet.node("main/1").status() ?? {};
-      fleet.damage("main/1", `UPDATE entries SET ${change} WHERE name = '_groups'`);
+      fleet.damage("main/1", `UPDATE entries SET ${change} WHERE name = '_shards'`);
       expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
       expect(fleet.node("main/1").status()).toMatchObject({ lastIndex, damage: expect.any(String) });
     },

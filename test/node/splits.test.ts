@@ -30,7 +30,7 @@ import {
 import { appendTo } from "./storage/fixture.ts";
 
 describe("a split", () => {
-  test("moves the upper half to a group that is born asleep, and needs no election", () => {
+  test("moves the upper half to a shard that is born asleep, and needs no election", () => {
     const fleet = filled();
     split(fleet);
     for (const node of newNodes)
@@ -66,7 +66,7 @@ describe("a split", () => {
     expect(moved).toBeLessThan(2.5);
   });
 
-  test("leaves no record of the other half in either group, and then all nodes sleep", () => {
+  test("leaves no record of the other half in either shard, and then all nodes sleep", () => {
     const fleet = filled();
     split(fleet);
     fleet.ask("main~8/1", batch(high, 3));
@@ -77,7 +77,7 @@ describe("a split", () => {
     expect(nodes.map(batches)).toEqual([3, 3, 3, 4, 4, 4]);
   });
 
-  test("is completed by a new group that gets no request, so that it can split too", () => {
+  test("is completed by a new shard that gets no request, so that it can split too", () => {
     const fleet = filled();
     split(fleet);
     fleet.until(() => stepOf(fleet, "main~8/1") === undefined);
@@ -120,7 +120,7 @@ describe("a split", () => {
     });
   });
 
-  test("lets the new group refuse a late command that something has overtaken in the old one", () => {
+  test("lets the new shard refuse a late command that something has overtaken in the old one", () => {
     const fleet = filled();
     const consumer = {
       kind: "consumer",
@@ -200,7 +200,7 @@ describe("a split", () => {
     expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
   });
 
-  test("leaves an archived system log to the first group, although its name has a slot of another one", () => {
+  test("leaves an archived system log to the first shard, although its name has a slot of another one", () => {
     const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null }, patrolMs: 500 };
     const bucket = new MemoryBucket();
     const fleet = new Fleet({ ...options, sleepAfterMs: 0, archive }, bucket);
@@ -222,8 +222,8 @@ describe("a split", () => {
   });
 });
 
-describe("a group by itself", () => {
-  const growing = { ...options, split: { groupsMax: 2, writesPerSecond: 20, afterMs: 1_200 } };
+describe("a shard by itself", () => {
+  const growing = { ...options, split: { shardsMax: 2, writesPerSecond: 20, afterMs: 1_200 } };
 
   /** Appends 50 times a second, to the logs in turn. */
   function load(fleet: Fleet, logs: readonly string[], ms: number, bytes = 4): void {
@@ -233,7 +233,7 @@ describe("a group by itself", () => {
     }
   }
 
-  test("splits when its load is over the mark for long, and only up to the most groups", () => {
+  test("splits when its load is over the mark for long, and only up to the most shards", () => {
     const fleet = filled(growing);
     load(fleet, [low, high], 800);
     fleet.pass(1_000);
@@ -242,7 +242,7 @@ describe("a group by itself", () => {
     load(fleet, [low, high], 2_000);
     expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
     load(fleet, [low], 6_000);
-    expect(fleet.node("main/1").status()).toMatchObject({ cuts, overload: { reason: "groups-max" } });
+    expect(fleet.node("main/1").status()).toMatchObject({ cuts, overload: { reason: "shards-max" } });
   });
 
   test("does not split for one busy log with its forks, and says so", () => {

@@ -32,7 +32,7 @@ export const batch = (name: string, seq: number): Request =>
 export const forkOf = (name: string, sourceName: string): Command =>
   createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } });
 
-/** A group with a log in each half, and three batches in each. */
+/** A shard with a log in each half, and three batches in each. */
 export function filled(own = options): Fleet {
   const fleet = new Fleet(own);
   for (const name of [low, high]) {
@@ -60,7 +60,7 @@ export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
 /** What a node has found wrong with its storage, if anything. */
 export const damageAt = (fleet: Fleet, node: string) => fleet.node(node).status()?.damage;
 
-/** Adds nodes to the group of a leader, and waits until `observer` sees them as voters. */
+/** Adds nodes to the shard of a leader, and waits until `observer` sees them as voters. */
 export function grow(fleet: Fleet, leader: string, ids: readonly number[], observer = leader): void {
   const status = fleet.node(leader).status();
   if (status === null) throw new Error(`${leader} belongs to no cluster`);

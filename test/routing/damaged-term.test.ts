@@ -5,7 +5,7 @@ import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
 const [moved = ""] = namesIn(3);
 
-test("a damaged term does not make the old group remove the volumes of the new one", async () => {
+test("a damaged term does not make the old shard remove the volumes of the new one", async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
   const bucket = new MemoryBucket();
   const archive = { ...options.archive, volumeBytes: 600, partBytes: 600, patrolMs: 1_000 };
@@ -14,7 +14,7 @@ test("a damaged term does not make the old group remove the volumes of the new o
   await nodes.isolate().sendJson("PUT", `/v1/logs/${moved}`, { archive: { after_bytes: 1 } });
   fleet.pass(300);
 
-  // Node 3 lacks the step `split`. So the old group still takes the moved log for its own, and only terms protect the new volumes.
+  // Node 3 lacks the step `split`. So the old shard still takes the moved log for its own, and only terms protect the new volumes.
   nodes.beginSplit();
   down.add("main/3").add("main~8/3");
   const heldByAll = fleet.node("main/3").status()?.lastIndex ?? 0;

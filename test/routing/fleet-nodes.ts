@@ -15,7 +15,7 @@ import { Harness } from "../worker/api/harness.ts";
 /** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
 interface Event {
   readonly when: "before" | "after";
-  readonly matches: (request: Request, group: string) => boolean;
+  readonly matches: (request: Request, shard: string) => boolean;
   /** If it throws `TransportError`, the call or its answer is lost. */
   readonly happen: () => unknown;
 }
@@ -25,10 +25,10 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   readonly fleet: Fleet;
   /** Nodes ("main/2") that nothing reaches. */
   readonly down = new Set<string>();
-  /** Groups whose nodes tell the Worker that they have no leader. */
+  /** Shards whose nodes tell the Worker that they have no leader. */
   readonly leaderless = new Set<string>();
-  /** What the witness of each group has. A fleet begins with `main` set up. */
-  readonly witnessed = new Map<string, Witnessed>([["main", { groups: 1, lastId: 3 }]]);
+  /** What the witness of each shard has. A fleet begins with `main` set up. */
+  readonly witnessed = new Map<string, Witnessed>([["main", { shards: 1, lastId: 3 }]]);
   readonly asked: Request[] = [];
   readonly events: Event[] = [];
   readonly world: World = {
@@ -59,7 +59,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
       : this.fleet.ask(`${to.cluster}/${to.id}`, request, asked.timeoutMs, asked.mayHandOn);
     const members = node.membersAfter(asked.knownIndex);
     await this.#happen("after", request, to.cluster);
-    return { answer: answerTo(request, answer), members, groups: undefined };
+    return { answer: answerTo(request, answer), members, shards: undefined };
   }
 
   async status(to: NodeAddress) {
@@ -81,29 +81,29 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.witnessed.get(cluster) ?? null;
   }
 
-  /** Splits a group, and waits until the step `split` is in the log of its leader. */
-  beginSplit(group = "main"): void {
-    // A new group must first delete the logs of the old one.
-    this.fleet.ask(`${group}/1`, { kind: "read-index" });
-    this.fleet.until(() => this.stepAt(`${group}/1`) === undefined);
-    expect(this.fleet.ask(`${group}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
-    this.fleet.until(() => this.stepAt(`${group}/1`) === "founding");
+  /** Splits a shard, and waits until the step `split` is in the log of its leader. */
+  beginSplit(shard = "main"): void {
+    // A new shard must first delete the logs of the old one.
+    this.fleet.ask(`${shard}/1`, { kind: "read-index" });
+    this.fleet.until(() => this.stepAt(`${shard}/1`) === undefined);
+    expect(this.fleet.ask(`${shard}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
+    this.fleet.until(() => this.stepAt(`${shard}/1`) === "founding");
   }
 
-  /** Splits a group, and waits until it has deleted the logs of the new group. */
-  split(group = "main"): void {
-    this.beginSplit(group);
-    this.fleet.until(() => this.stepAt(`${group}/1`) === undefined);
+  /** Splits a shard, and waits until it has deleted the logs of the new shard. */
+  split(shard = "main"): void {
+    this.beginSplit(shard);
+    this.fleet.until(() => this.stepAt(`${shard}/1`) === undefined);
   }
 
   stepAt(node: string) {
     return this.fleet.node(node).status()?.split?.step;
   }
 
-  /** Nodes 1 and 2 of a group are lost for good, and node 3 notices that. */
-  loseMajority(group = "main"): void {
-    this.down.add(`${group}/1`).add(`${group}/2`);
-    this.fleet.ask(`${group}/3`, { kind: "read-index" });
+  /** Nodes 1 and 2 of a shard are lost for good, and node 3 notices that. */
+  loseMajority(shard = "main"): void {
+    this.down.add(`${shard}/1`).add(`${shard}/2`);
+    this.fleet.ask(`${shard}/3`, { kind: "read-index" });
     this.fleet.pass(3_000);
   }
 
@@ -117,8 +117,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.fleet.node(`${cluster}/${id}`);
   }
 
-  #happen(when: Event["when"], request: Request, group: string): unknown {
-    const at = this.events.findIndex((event) => event.when === when && event.matches(request, group));
+  #happen(when: Event["when"], request: Request, shard: string): unknown {
+    const at = this.events.findIndex((event) => event.when === when && event.matches(request, shard));
     return at < 0 ? null : this.events.splice(at, 1)[0]?.happen();
   }
 }

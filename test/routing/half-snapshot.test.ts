@@ -68,10 +68,10 @@ describe("a leader whose snapshot lacks a log's state, because a later entry has
     expect([statusOf(4)?.configuration.voters, await countRecords()]).toEqual([[4, 5, 6], 20]);
   });
 
-  test("gives them to a new member, from which a new group copies them", async () => {
+  test("gives them to a new member, from which a new shard copies them", async () => {
     await api.sendJson("POST", members, { add: [added], remove: [1] });
     nodes.fleet.pass(60_000);
-    await api.send("POST", "/v1/cluster/groups/0/splits");
+    await api.send("POST", "/v1/cluster/shards/0/splits");
     nodes.fleet.pass(5_000);
     const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
     const held = [1, 2, 3].map(

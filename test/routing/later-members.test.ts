@@ -25,15 +25,15 @@ async function whileHanging<T>(ms: number, send: () => Promise<T>): Promise<T> {
 }
 
 describe.each([
-  { group: "main", query: "?group=0", log: low },
-  { group: "main~8", query: "?group=8", log: high },
-])("in $group", ({ group, query, log }) => {
+  { shard: "main", query: "?shard=0", log: low },
+  { shard: "main~8", query: "?shard=8", log: high },
+])("in $shard", ({ shard, query, log }) => {
   beforeEach(() => nodes.split());
 
-  /** Only these nodes of the group are silent from now on. */
+  /** Only these nodes of the shard are silent from now on. */
   function silence(...ids: readonly number[]): void {
     nodes.down.clear();
-    for (const id of ids) nodes.down.add(`${group}/${id}`);
+    for (const id of ids) nodes.down.add(`${shard}/${id}`);
   }
 
   async function replace(...remove: readonly number[]): Promise<void> {
@@ -60,7 +60,7 @@ describe.each([
     silence(3);
     await replace(3);
     silence(1, 2);
-    nodes.fleet.ask(`${group}/3`, { kind: "read-index" });
+    nodes.fleet.ask(`${shard}/3`, { kind: "read-index" });
     nodes.fleet.pass(3_000);
     expect(await shownMembers()).toEqual([1, 2, 4]);
   });
@@ -68,7 +68,7 @@ describe.each([
   test("the status shows the member that is left, although a leader that has slept through its removal answers", async () => {
     await sleepThroughRemoval(1);
     silence(2, 3);
-    expect(nodes.fleet.node(`${group}/1`).status()).toMatchObject({ role: "leader", asleep: true });
+    expect(nodes.fleet.node(`${shard}/1`).status()).toMatchObject({ role: "leader", asleep: true });
     expect(await shownMembers()).toEqual([2, 3, 4]);
   });
 
@@ -77,8 +77,8 @@ describe.each([
     async (kind) => {
       await replace(1, 2, 3);
       const isolate = nodes.isolate();
-      // The first nodes of `main` have named the other group before they fell silent.
-      if (group !== "main") await isolate.read(low);
+      // The first nodes of `main` have named the other shard before they fell silent.
+      if (shard !== "main") await isolate.read(low);
       silence(1, 2, 3);
       const send = () => (kind === "read" ? isolate.read(log) : isolate.appendRecords(log, { data: "b" }));
       const statuses = [];
@@ -93,7 +93,7 @@ describe.each([
 
   test("the status shows the member that is left, although the node that it replaced is empty and the others hang", async () => {
     await replace(3);
-    nodes.fleet.wipe(`${group}/3`);
+    nodes.fleet.wipe(`${shard}/3`);
     silence(1, 2);
     expect(await whileHanging(11_000, shownMembers)).toEqual([1, 2, 4]);
   });
@@ -135,12 +135,12 @@ describe.each([
   test("silent members are not said to have lost their storage, although a former node names only empty ones", async () => {
     await replace(1, 2, 3);
     await replace(4, 5, 6);
-    for (const id of [4, 5, 6]) nodes.fleet.wipe(`${group}/${id}`);
+    for (const id of [4, 5, 6]) nodes.fleet.wipe(`${shard}/${id}`);
     const isLost = async () => (await nodes.isolate().send("GET", `/v1/cluster${query}`)).json.storage_lost;
     silence(7, 8, 9);
     expect(await isLost()).toBeUndefined();
     silence();
-    for (const id of [7, 8, 9]) nodes.fleet.wipe(`${group}/${id}`);
+    for (const id of [7, 8, 9]) nodes.fleet.wipe(`${shard}/${id}`);
     expect(await isLost()).toBe(true);
   });
 });
@@ -176,7 +176,7 @@ test("nodes that only the witness knows get no more than the rest of a survey's 
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { router } = createApi({ ...nodes.world, now: Date.now });
-  nodes.witnessed.set("main", { groups: 1, lastId: 4 });
+  nodes.witnessed.set("main", { shards: 1, lastId: 4 });
   vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
   const call = { nodes: nodes as unknown as Nodes } as Call;
   const ended = vi.fn();

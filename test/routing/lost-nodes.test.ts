@@ -11,14 +11,14 @@ const [high = ""] = namesIn(3);
 let nodes: FleetNodes;
 let api: Harness;
 
-async function replace(group: string, id: number): Promise<void> {
+async function replace(shard: string, id: number): Promise<void> {
   const change = { add: [{ region: "eeur" }], remove: [id] };
-  expect((await api.sendJson("POST", `/v1/cluster/members?group=${group}`, change)).status).toBe(202);
+  expect((await api.sendJson("POST", `/v1/cluster/members?shard=${shard}`, change)).status).toBe(202);
   nodes.fleet.pass(3_000);
 }
 
-function wipe(group: string): void {
-  for (const id of [1, 2, 3]) nodes.fleet.wipe(`${group}/${id}`);
+function wipe(shard: string): void {
+  for (const id of [1, 2, 3]) nodes.fleet.wipe(`${shard}/${id}`);
 }
 
 beforeEach(async () => {
@@ -28,7 +28,7 @@ beforeEach(async () => {
   for (const name of [low, high]) await api.send("PUT", `/v1/logs/${name}`);
 });
 
-test("a group that has split and then lost all storage does not take its old slots back", async () => {
+test("a shard that has split and then lost all storage does not take its old slots back", async () => {
   nodes.split();
   await api.appendRecords(high, { data: "kept" });
   wipe("main");
@@ -42,7 +42,7 @@ test("a group that has split and then lost all storage does not take its old slo
 describe.each([
   ["0", "main", low],
   ["8", "main~8", high],
-])("group %s has replaced its first nodes", (id, group, name) => {
+])("shard %s has replaced its first nodes", (id, shard, name) => {
   beforeEach(async () => {
     nodes.split();
     await api.appendRecords(name, { data: "kept" });
@@ -51,40 +51,40 @@ describe.each([
 
   async function expectFound(voters: readonly number[]): Promise<void> {
     expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
-    const { json } = await nodes.isolate().send("GET", `/v1/cluster?group=${id}`);
+    const { json } = await nodes.isolate().send("GET", `/v1/cluster?shard=${id}`);
     expect(json.configuration.voters).toEqual(voters);
   }
 
   test("a new Worker finds it, and sets up no twin, after they have lost their storage", async () => {
-    wipe(group);
+    wipe(shard);
     await expectFound([4, 5, 6]);
-    expect(nodes.fleet.node(`${group}/1`).status()).toBeNull();
+    expect(nodes.fleet.node(`${shard}/1`).status()).toBeNull();
   });
 
   test("a new Worker finds it although the next node is silent", async () => {
-    wipe(group);
-    nodes.down.add(`${group}/4`);
+    wipe(shard);
+    nodes.down.add(`${shard}/4`);
     await expectFound([4, 5, 6]);
   });
 
   test("a new Worker finds it although its witness has missed the changes", async () => {
-    wipe(group);
-    nodes.witnessed.set(group, { groups: 1, lastId: 3 });
+    wipe(shard);
+    nodes.witnessed.set(shard, { shards: 1, lastId: 3 });
     await expectFound([4, 5, 6]);
   });
 
   test("a new Worker calls no unused number while all members are silent", async () => {
-    wipe(group);
-    for (const node of [4, 5, 6]) nodes.down.add(`${group}/${node}`);
+    wipe(shard);
+    for (const node of [4, 5, 6]) nodes.down.add(`${shard}/${node}`);
     const status = vi.spyOn(nodes, "status");
     expect(await nodes.isolate().read(name)).toMatchObject(problem(503, "no-leader"));
     expect(Math.max(...status.mock.calls.map(([to]) => to.id))).toBe(6);
   });
 
   test("a new Worker finds it through a sign that was never started", async () => {
-    wipe(group);
+    wipe(shard);
     vi.spyOn(nodes, "start").mockImplementation(
-      async (to) => to.id <= 3 || nodes.fleet.node(`${group}/${to.id}`).start(),
+      async (to) => to.id <= 3 || nodes.fleet.node(`${shard}/${to.id}`).start(),
     );
     await replace(id, 4);
     await expectFound([5, 6, 7]);
@@ -93,7 +93,7 @@ describe.each([
   test("a new Worker finds it after the members that they name have lost their storage", async () => {
     for (const node of [4, 5, 6]) {
       await replace(id, node);
-      nodes.fleet.wipe(`${group}/${node}`);
+      nodes.fleet.wipe(`${shard}/${node}`);
     }
     await expectFound([7, 8, 9]);
   });
@@ -102,13 +102,13 @@ describe.each([
 describe.each([
   ["0", "main", low],
   ["8", "main~8", high],
-])("group %s has only one first node with storage, which has missed its removal", (id, group, name) => {
+])("shard %s has only one first node with storage, which has missed its removal", (id, shard, name) => {
   beforeEach(async () => {
     nodes.split();
-    nodes.down.add(`${group}/3`);
+    nodes.down.add(`${shard}/3`);
     for (const node of [3, 1, 2]) await replace(id, node);
     await api.appendRecords(name, { data: "kept" });
-    for (const node of [1, 2]) nodes.fleet.wipe(`${group}/${node}`);
+    for (const node of [1, 2]) nodes.fleet.wipe(`${shard}/${node}`);
     nodes.down.clear();
   });
 
@@ -118,8 +118,8 @@ describe.each([
 
   test("a new Worker finds them although a former node hangs for longer than its request", async () => {
     const status = nodes.status.bind(nodes);
-    nodes.status = (to) => (to.cluster === group && to.id === 7 ? new Promise(() => {}) : status(to));
-    nodes.witnessed.set(group, { groups: 1, lastId: 7 });
+    nodes.status = (to) => (to.cluster === shard && to.id === 7 ? new Promise(() => {}) : status(to));
+    nodes.witnessed.set(shard, { shards: 1, lastId: 7 });
     const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
     expect(answer.status).toBe(200);
   });
@@ -206,7 +206,7 @@ describe("a removed first node with an uncommitted change at the highest index",
   });
 });
 
-test("the status wakes a sleeping group that has an empty member, so that it is replaced", async () => {
+test("the status wakes a sleeping shard that has an empty member, so that it is replaced", async () => {
   nodes.fleet.pass(1_000);
   nodes.fleet.wipe("main/3");
   await api.send("GET", "/v1/cluster");
@@ -216,12 +216,12 @@ test("the status wakes a sleeping group that has an empty member, so that it is 
   expect(configuration).toMatchObject({ voters: [1, 2, 4], last_replacement });
 });
 
-test("a look at a group that is only planned calls none of its nodes, which may not be placed yet", async () => {
+test("a look at a shard that is only planned calls none of its nodes, which may not be placed yet", async () => {
   nodes.fleet.passes = (_, to) => !to.startsWith("main~8");
   nodes.fleet.ask("main/1", { kind: "read-index" });
   nodes.fleet.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
-  expect(await api.send("GET", "/v1/cluster?group=8")).toMatchObject(problem(404, "group-not-found"));
+  expect(await api.send("GET", "/v1/cluster?shard=8")).toMatchObject(problem(404, "shard-not-found"));
   const asked = status.mock.calls.flatMap(([{ cluster, id }]) => (cluster === "main~8" ? id : []));
   expect(asked).toEqual([]);
 });
@@ -231,7 +231,7 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.fleet.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
   nodes.fleet.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
-  // Its own group can't reach it. Otherwise the leader would leave a tombstone there, which names the members too.
+  // Its own shard can't reach it. Otherwise the leader would leave a tombstone there, which names the members too.
   nodes.fleet.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
   nodes.fleet.wipe("main~8/3");
   nodes.fleet.pass(3_000);

@@ -33,7 +33,7 @@ async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {})
     carried,
   };
   try {
-    const outcome = await createApi(world).groups.command(call, ownCluster(env), createCommand(name, parts));
+    const outcome = await createApi(world).shards.command(call, ownCluster(env), createCommand(name, parts));
     return outcome.kind === "refused" ? outcome.refusal.reason : outcome.kind;
   } catch (error) {
     if (error instanceof Problem) return error.kind;

@@ -25,9 +25,9 @@ describe("a fork", () => {
     ["its name moves before the alias is written", middle, high, "main", isAlias],
     ["its source moves before the alias is written", otherLow, high, "main~8", isAlias],
     ["its source moves before it is looked up", upper, low, "main", isQuery("describe")],
-  ])("is made if %s", async (_, name, source, group, matches) => {
+  ])("is made if %s", async (_, name, source, shard, matches) => {
     nodes.split();
-    nodes.events.push({ when: "before", matches, happen: () => nodes.split(group) });
+    nodes.events.push({ when: "before", matches, happen: () => nodes.split(shard) });
     expect((await fork(name, source)).status).toBe(201);
     expect([nodes.events, await dataOf(name)]).toEqual([[], [source]]);
   });

@@ -13,7 +13,7 @@ export let nodes: FleetNodes;
 /** The isolate that gets the requests of this file's functions. */
 export let api: Harness;
 
-/** Begins with one group. Its logs `low` and `high` each have their name as a record. */
+/** Begins with one shard. Its logs `low` and `high` each have their name as a record. */
 export async function beginScene(): Promise<void> {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
   nodes = new FleetNodes();
@@ -35,7 +35,7 @@ export const dataOf = async (name: string) =>
 
 export const members = "/v1/cluster/members";
 
-/** Adds and removes members of the first group. */
+/** Adds and removes members of the first shard. */
 export async function change(add: number, remove: readonly number[] = []): Promise<void> {
   const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
   expect((await api.sendJson("POST", members, body)).status).toBe(202);

@@ -4,7 +4,7 @@ import { newNodes } from "../node/splitting.ts";
 import { FleetNodes, isCommand, isQuery } from "./fleet-nodes.ts";
 import { api, beginScene, body, dataOf, fork, high, low, nodes, otherLow, producer } from "./split-scene.ts";
 
-/** The first group splits, and another request of the same isolate learns of it. */
+/** The first shard splits, and another request of the same isolate learns of it. */
 async function splitInSight(): Promise<void> {
   nodes.split();
   await api.read(low);
@@ -13,7 +13,7 @@ async function splitInSight(): Promise<void> {
 beforeEach(beginScene);
 
 describe("a request that meets a split", () => {
-  test("finds its log and a fork of it through a chain of groups", async () => {
+  test("finds its log and a fork of it through a chain of shards", async () => {
     await fork(otherLow, high);
     nodes.split();
     nodes.split("main~8");
@@ -37,7 +37,7 @@ describe("a request that meets a split", () => {
       nodes.events.push({ when: "after", matches: isCommand("append"), happen });
     });
 
-    test("learns from the new group that its batch is stored", async () => {
+    test("learns from the new shard that its batch is stored", async () => {
       expect(await api.append(high, body, producer)).toMatchObject({ json: { duplicate: true, start: 1 } });
       expect(await dataOf(high)).toEqual([high, "once"]);
     });
@@ -47,21 +47,21 @@ describe("a request that meets a split", () => {
       expect(await dataOf(high)).toEqual([high, "once"]);
     });
 
-    test("is not told that nothing happened if the new group has no leader", async () => {
+    test("is not told that nothing happened if the new shard has no leader", async () => {
       nodes.leaderless.add("main~8");
       expect((await api.append(high, body, producer)).json.type).toBe("/problems/outcome-unknown");
     });
   });
 });
 
-test("after a split, the leader of each group follows its own writers", async () => {
+test("after a split, the leader of each shard follows its own writers", async () => {
   nodes.split();
   const writers = [
     [low, { latitude: "39", longitude: "-77.5" }],
     [high, { latitude: "50.1", longitude: "4.4" }],
   ] as const;
   const leaders = async () =>
-    (await api.send("GET", "/v1/cluster")).json.groups.map(({ leader }: { leader: number }) => leader);
+    (await api.send("GET", "/v1/cluster")).json.shards.map(({ leader }: { leader: number }) => leader);
   expect(await leaders()).toEqual([1, 1]);
   for (let ms = 0; ms < 8_000; ms += 100) {
     for (const [log, cf] of writers) await api.send("POST", `/v1/logs/${log}/records`, { body: "x", cf });
@@ -70,17 +70,17 @@ test("after a split, the leader of each group follows its own writers", async ()
   expect(await leaders()).toEqual([2, 3]);
 });
 
-test("the status says that a new group is lost if all its nodes lose their storage before the release", async () => {
+test("the status says that a new shard is lost if all its nodes lose their storage before the release", async () => {
   nodes.beginSplit();
   for (const node of newNodes) nodes.fleet.wipe(node);
   nodes.fleet.pass(3_000);
-  const { json } = await api.send("GET", "/v1/cluster?group=8");
+  const { json } = await api.send("GET", "/v1/cluster?shard=8");
   expect(json).toMatchObject({ storage_lost: true, members: Array(3).fill({ state: "absent" }) });
   expect((await api.read(high)).json.detail).toContain("lost their storage");
   expect(await dataOf(low)).toEqual([low]);
 });
 
-test("the status wakes a new group that has lost the alarm for its clearing", async () => {
+test("the status wakes a new shard that has lost the alarm for its clearing", async () => {
   nodes.beginSplit();
   nodes.fleet.until(() => nodes.stepAt("main~8/1") === "clearing");
   nodes.fleet.host("main~8/1").alarmAt = null;
@@ -100,7 +100,7 @@ describe("a tenant", () => {
     });
 
   test.each(["before", "after"] as const)(
-    "gets its limits in a group that splits off just %s they are stored",
+    "gets its limits in a shard that splits off just %s they are stored",
     async (when) => {
       nodes.events.push({ when: "before", matches: isCommand("create"), happen: () => nodes.fleet.pass(50) });
       nodes.events.push({ when, matches: isCommand("document"), happen: splitInSight });
@@ -115,7 +115,7 @@ describe("a tenant", () => {
     expect((await api.send("GET", path)).json).toMatchObject({ logs, bytes, complete: true });
   });
 
-  test("with endless logs is counted in a bounded number of calls, although groups turn up meanwhile", async () => {
+  test("with endless logs is counted in a bounded number of calls, although shards turn up meanwhile", async () => {
     nodes.split();
     nodes.split("main~8");
     const ask = nodes.ask.bind(nodes);
@@ -129,7 +129,7 @@ describe("a tenant", () => {
   });
 });
 
-test("one member of the old group leads a new isolate on, although it has started again and knows no commit", async () => {
+test("one member of the old shard leads a new isolate on, although it has started again and knows no commit", async () => {
   const empty = new FleetNodes();
   empty.split();
   await empty.isolate().send("PUT", `/v1/logs/${high}`);

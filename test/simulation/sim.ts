@@ -11,7 +11,7 @@ const USAGE = `Usage: npm run sim -- [options]
 Simulates one cluster for each seed, with its clients and faults, and checks every step. Prints how often each fault
 struck. Exits with 1 if something was wrong, and says how to see that seed again.
 
-  --splits       Simulates several groups that split, instead of one group
+  --splits       Simulates several shards that split, instead of one shard
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
   --events N     The events of a seed before its faults end (default ${defaultEvents}; with --splits ${splitEvents})

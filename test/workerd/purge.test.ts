@@ -21,8 +21,8 @@ const purge = async (name: string, vars: Partial<Env> = {}): Promise<unknown> =>
 const address = (cluster: string, id: number) => ({ cluster, id, region: "" });
 
 /** A node that was set up, and that no other node names. */
-const setUp = (group: string, id: number) =>
-  prepareNode(env.NODES, address(group, id), bootstrapIdentity(group, id, ["weur"]));
+const setUp = (shard: string, id: number) =>
+  prepareNode(env.NODES, address(shard, id), bootstrapIdentity(shard, id, ["weur"]));
 
 /** The nodes, with `before` ahead of each erasure. If that throws, the call is lost. */
 const hooked = (before: (name: string) => unknown) =>
@@ -43,7 +43,7 @@ const losing = (lost: string) =>
 
 const incomplete = { type: "/problems/cluster-incomplete" };
 
-it("erases a cluster that is at work, with the group that it splits off, its alarms and its dispatcher", async () => {
+it("erases a cluster that is at work, with the shard that it splits off, its alarms and its dispatcher", async () => {
   const cluster = await new TestCluster(3).bootstrap();
   const { name } = cluster;
   await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
@@ -55,8 +55,8 @@ it("erases a cluster that is at work, with the group that it splits off, its ala
     30_000,
   );
 
-  expect(await purge(name)).toMatchObject({ groups: ["0", "8"] });
-  const objects = [name, `${name}~8`].flatMap((group) => [0, 1, 2, 3].map((id) => `${group}/${id}`));
+  expect(await purge(name)).toMatchObject({ shards: ["0", "8"] });
+  const objects = [name, `${name}~8`].flatMap((shard) => [0, 1, 2, 3].map((id) => `${shard}/${id}`));
   for (const stub of [dispatcher, ...objects.map((one) => env.NODES.getByName(one))]) {
     const left = await runInDurableObject(stub, async (_, { storage }) => ({
       alarm: await storage.getAlarm(),
@@ -70,12 +70,12 @@ it("erases a cluster that is at work, with the group that it splits off, its ala
 it("goes on after a failure, with nodes that only erased ones have led to", async () => {
   for (const id of [7, 14, 21]) await setUp("far", id);
   expect(await purge("far", { NODES: losing("far/21") })).toMatchObject(incomplete);
-  expect(await purge("far")).toMatchObject({ groups: ["0"] });
+  expect(await purge("far")).toMatchObject({ shards: ["0"] });
   expect(await nodeStatus(env.NODES, address("far", 21))).toBeNull();
   expect(await askWitness(env.NODES, address("far", 0), null)).toBeNull();
 });
 
-it("keeps the nodes that name a group with an unusual name until that group is erased", async () => {
+it("keeps the nodes that name a shard with an unusual name until that shard is erased", async () => {
   const cluster = await new TestCluster(1).bootstrap();
   const { name } = cluster;
   await cluster.create("a");
@@ -88,7 +88,7 @@ it("keeps the nodes that name a group with an unusual name until that group is e
     expect(await nodeStatus(env.NODES, address(`${name}~8001`, 1))).not.toBeNull();
   }, 30_000);
   expect(await purge(name, { NODES: losing(`${name}~8001/1`) })).toMatchObject(incomplete);
-  expect(await purge(name)).toMatchObject({ groups: expect.arrayContaining(["0", "8001"]) });
+  expect(await purge(name)).toMatchObject({ shards: expect.arrayContaining(["0", "8001"]) });
 });
 
 it("erases a node whose identity is unreadable", async () => {
@@ -97,7 +97,7 @@ it("erases a node whose identity is unreadable", async () => {
     runInDurableObject(env.NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
   await inside((sql) => void sql.exec("UPDATE node SET identity = '{'"));
   await abortNode(env.NODES, address("damaged", 1));
-  expect(await purge("damaged")).toMatchObject({ groups: ["0"] });
+  expect(await purge("damaged")).toMatchObject({ shards: ["0"] });
   expect(
     await inside((sql) => sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'node'").toArray()),
   ).toEqual([]);
@@ -110,7 +110,7 @@ it("erases the nodes that a leader sets up meanwhile", async () => {
     if (isLate) await Promise.all([setUp("busy", 4), setUp("busy~c", 1)]);
     isLate = false;
   });
-  expect(await purge("busy", { NODES })).toEqual({ groups: ["0", "c"], nodes: 3, volumes: 0 });
+  expect(await purge("busy", { NODES })).toEqual({ shards: ["0", "c"], nodes: 3, volumes: 0 });
 });
 
 it("erases nothing while the dispatcher still has the old name", async () => {

@@ -44,9 +44,9 @@ it("a cron trigger backs up the cluster as a whole", async () => {
   expect(await tailsIn(keyOf("main", night))).toEqual({ large: 10 });
 });
 
-it("a backup has all groups, and the name of its cluster", async () => {
-  const vars = { CLUSTER: "second", REGIONS: "weur", GROUPS: "2" };
-  // Each group has one of these logs.
+it("a backup has all shards, and the name of its cluster", async () => {
+  const vars = { CLUSTER: "second", REGIONS: "weur", SHARDS: "2" };
+  // Each shard has one of these logs.
   expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
   for (const name of ["south", "north"]) {
     const making = new Request(`http://timberline.localhost/v1/logs/${name}`, { method: "PUT" });

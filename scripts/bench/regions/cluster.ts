@@ -1,6 +1,6 @@
-import type { GroupSummary } from "../../../src/client/cluster-status.ts";
+import type { ShardSummary } from "../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { groupsIn } from "../../../src/client/wording/health.ts";
+import { shardsIn } from "../../../src/client/wording/health.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
@@ -24,7 +24,7 @@ export type Setup = typeof setups.three;
 export interface DistantCluster extends Setup {
   readonly url: string;
   readonly distance: Distance;
-  status(): Promise<readonly GroupSummary[]>;
+  status(): Promise<readonly ShardSummary[]>;
   /** Lets node 1 lead all shards. */
   resetLeaders(): Promise<void>;
   split(): Promise<unknown>;
@@ -37,15 +37,15 @@ export function withDistantCluster(
   use: (cluster: DistantCluster) => Promise<void>,
 ): Promise<void> {
   const { regions, shards } = setup;
-  const vars = { DISTANT: "on", REGIONS: regions.join(), GROUPS: String(shards), FOLLOW_WRITERS: "off" };
+  const vars = { DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards), FOLLOW_WRITERS: "off" };
   const output = logs ? { vars: { ...vars, TRACE: "on" } } : { vars, onLog: () => undefined };
   return withDirectory(storageDirectory(false), (data) =>
     withCluster({ data, nodes: regions.length, port: 0, strict: false, ...output }, ({ url }) => {
       const admin = new Timberline({ url }).cluster();
-      const status = async () => groupsIn(await admin.status());
+      const status = async () => shardsIn(await admin.status());
       const resetLeaders = async (): Promise<void> => {
         const others = (await status()).filter(({ leader }) => leader !== 1);
-        await Promise.all(others.map(({ id }) => admin.transfer(1, { group: id })));
+        await Promise.all(others.map(({ id }) => admin.transfer(1, { shard: id })));
       };
       return use({
         ...setup,

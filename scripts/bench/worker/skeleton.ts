@@ -14,7 +14,7 @@ interface Append {
 
 /**
  * The least that three objects can do for an append, without Raft: each writes one row with one index, the first calls the
- * two others, and answers when its own disk and one copy are there. What came meanwhile is the next group.
+ * two others, and answers when its own disk and one copy are there. What came meanwhile is the next shard.
  */
 export class Skeleton extends DurableObject<Env> {
   readonly #sql: SqlStorage;
@@ -68,23 +68,23 @@ export class Skeleton extends DurableObject<Env> {
 
   #append(append: Append): void {
     this.#queue.push(append);
-    if (!this.#isWriting) void this.#writeGroups();
+    if (!this.#isWriting) void this.#writeShards();
   }
 
-  async #writeGroups(): Promise<void> {
+  async #writeShards(): Promise<void> {
     this.#isWriting = true;
     while (this.#queue.length > 0) {
-      const group = this.#queue;
+      const shard = this.#queue;
       this.#queue = [];
       const start = this.#next;
-      const bodies = group.map(({ body }) => body);
+      const bodies = shard.map(({ body }) => body);
       this.#write(bodies);
       const copies = framed(bodies);
       await Promise.all([
         this.ctx.storage.sync(),
         Promise.race([this.#copy("second", copies), this.#copy("third", copies)]),
       ]);
-      for (const [at, { answer }] of group.entries()) answer(start + at);
+      for (const [at, { answer }] of shard.entries()) answer(start + at);
     }
     this.#isWriting = false;
   }

@@ -2,8 +2,8 @@ import type {
   ClusterConfiguration,
   ClusterMember,
   ClusterStatus,
-  GroupSummary,
   MemberReplacement,
+  ShardSummary,
 } from "../cluster-status.ts";
 import { overloadText, stuckText } from "./splits.ts";
 import { unhealthyText } from "./subscriptions.ts";
@@ -28,34 +28,34 @@ const fullShareSpread = 0.03;
 /** More elections in a minute than this get a warning. */
 const electionsMax = 3;
 
-/** The nodes of one group. A status has them too. */
-type Group = Omit<GroupSummary, "id">;
+/** The nodes of one shard. A status has them too. */
+type Shard = Omit<ShardSummary, "id">;
 
 /**
  * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last minute had, if that is
- * known. They count for the group whose nodes the status shows.
+ * known. They count for the shard whose nodes the status shows.
  */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
-  const { accountLimit, unhealthySubscriptions, group: shown = "0" } = status;
+  const { accountLimit, unhealthySubscriptions, shard: shown = "0" } = status;
   if (accountLimit !== undefined)
     return {
       level: "down",
       text: `${accountLimit.detail} No node is lost, and the cluster goes on by itself then.`,
     };
-  const ofNodes = worstIn(status, (group) => troubleOf(group, group.id === shown ? elections : 0));
+  const ofNodes = worstIn(status, (shard) => troubleOf(shard, shard.id === shown ? elections : 0));
   const ofSubscriptions = unhealthyText(unhealthySubscriptions ?? []);
   const { level, text }: Health =
     ofSubscriptions === null || ofNodes?.level === "down"
       ? (ofNodes ?? { level: "well", text: wellText(status) })
       : { level: "warning", text: `${ofNodes?.text ?? "It serves."} ${ofSubscriptions}` };
-  const members = groupsIn(status).flatMap((group) => group.members);
+  const members = shardsIn(status).flatMap((shard) => shard.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
 }
 
-/** The groups that a status reports on: all groups, or the only one that it shows. */
-export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
-  const { group: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
+/** The shards that a status reports on: all shards, or the only one that it shows. */
+export function shardsIn(status: ClusterStatus): readonly ShardSummary[] {
+  const { shard: id = "0", leader, term, commitIndex, asleep, storageFull, configuration, members } = status;
   const { storageLost, split, overload } = status;
   const only = {
     id,
@@ -70,47 +70,47 @@ export function groupsIn(status: ClusterStatus): readonly GroupSummary[] {
     configuration,
     members,
   };
-  return status.groups ?? [only];
+  return status.shards ?? [only];
 }
 
 /**
- * The worst trouble that `find` sees in any group; null: it sees none. If the cluster has several groups, the text names those
- * with trouble, and its commands get `--group`.
+ * The worst trouble that `find` sees in any shard; null: it sees none. If the cluster has several shards, the text names those
+ * with trouble, and its commands get `--shard`.
  */
-export function worstIn(status: ClusterStatus, find: (group: GroupSummary) => Health | null): Health | null {
-  const found = groupsIn(status).flatMap((group) => {
-    const trouble = find(group);
-    return trouble === null ? [] : { id: group.id, ...trouble };
+export function worstIn(status: ClusterStatus, find: (shard: ShardSummary) => Health | null): Health | null {
+  const found = shardsIn(status).flatMap((shard) => {
+    const trouble = find(shard);
+    return trouble === null ? [] : { id: shard.id, ...trouble };
   });
   const worst = found.find(({ level }) => level === "down") ?? found[0];
   if (worst === undefined) return null;
   const { level, text } = worst;
-  if (status.group === undefined) return { level, text };
+  if (status.shard === undefined) return { level, text };
   const alike = found.filter((other) => other.text === text);
   const others = found.filter((other) => other.text !== text);
   const own = text
-    .replaceAll("he cluster", "he group")
+    .replaceAll("he cluster", "he shard")
     .replaceAll(
-      /`timberline (members|transfer)(?![^`]*--group)[^`]*/g,
-      `$& --group ${alike.length === 1 ? worst.id : "ID"}`,
+      /`timberline (members|transfer)(?![^`]*--shard)[^`]*/g,
+      `$& --shard ${alike.length === 1 ? worst.id : "ID"}`,
     );
-  const more = others.length === 0 ? "" : ` There is other trouble in group${idsOf(others)}.`;
-  return { level, text: `Group${idsOf(alike)}: ${own}${more}` };
+  const more = others.length === 0 ? "" : ` There is other trouble in shard${idsOf(others)}.`;
+  return { level, text: `Shard${idsOf(alike)}: ${own}${more}` };
 }
 
-/** What follows the word "group": ` 8`, or `s 4 and 8`. */
-const idsOf = (groups: readonly { readonly id: string }[]): string =>
-  `${groups.length === 1 ? "" : "s"} ${new Intl.ListFormat("en").format(groups.map(({ id }) => id))}`;
+/** What follows the word "shard": ` 8`, or `s 4 and 8`. */
+const idsOf = (shards: readonly { readonly id: string }[]): string =>
+  `${shards.length === 1 ? "" : "s"} ${new Intl.ListFormat("en").format(shards.map(({ id }) => id))}`;
 
-/** What is wrong with the nodes of one group; null: nothing. */
-export function troubleOf(group: Group, elections = 0): Health | null {
+/** What is wrong with the nodes of one shard; null: nothing. */
+export function troubleOf(shard: Shard, elections = 0): Health | null {
   return (
-    stopped(group) ??
-    exhausted(group) ??
-    (group.storageFull ? fullHealth(group) : null) ??
+    stopped(shard) ??
+    exhausted(shard) ??
+    (shard.storageFull ? fullHealth(shard) : null) ??
     (elections > electionsMax ? unsteady(elections) : null) ??
-    (group.leader === null ? leaderless(group) : null) ??
-    weakened(group)
+    (shard.leader === null ? leaderless(shard) : null) ??
+    weakened(shard)
   );
 }
 
@@ -120,14 +120,14 @@ export function replacementText({ node, fault, by, state }: MemberReplacement): 
   return `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ${by} ${step} its place`;
 }
 
-function leaderless({ members }: Group): Health {
+function leaderless({ members }: Shard): Health {
   const waiting = members.filter(isUnstarted);
   const cause =
     waiting.length === 0 ? "the nodes elect one" : `${told(waiting, "has", "have")} not started yet`;
   return { level: "down", text: `There is no leader now: ${cause}. Look again in a few seconds.` };
 }
 
-function exhausted({ members, leader }: Group): Health | null {
+function exhausted({ members, leader }: Shard): Health | null {
   const full = members.filter(({ storageExhausted }) => storageExhausted);
   if (full.length === 0) return null;
   const cause = `Cloudflare has no more storage for ${named(full)}: the free plan ends at 1 GB for a node and 5 GB for the account.`;
@@ -138,7 +138,7 @@ function exhausted({ members, leader }: Group): Health | null {
   return { level: "down", text: `${cause} ${step}` };
 }
 
-function fullHealth({ members }: Group): Health {
+function fullHealth({ members }: Shard): Health {
   const most = Math.max(...members.map((member) => storageShare(member) ?? 0));
   const full = members.filter((member) => (storageShare(member) ?? 0) >= most - fullShareSpread);
   const text = `The storage of ${named(full)} is full, so the cluster refuses records and new logs, and serves all else. Delete or trim logs.`;
@@ -150,9 +150,9 @@ function unsteady(elections: number): Health {
   return { level: "warning", text };
 }
 
-/** Whether too few nodes answer to elect a leader and to append, in any group of the status. */
+/** Whether too few nodes answer to elect a leader and to append, in any shard of the status. */
 export function lacksMajority(status: ClusterStatus): boolean {
-  return groupsIn(status).some(
+  return shardsIn(status).some(
     ({ configuration, members }) => configuration === null || silentMajority(configuration, members) !== null,
   );
 }
@@ -170,18 +170,18 @@ function silentMajority(
   { voters, outgoing }: ClusterConfiguration,
   members: readonly ClusterMember[],
 ): { readonly silent: readonly ClusterMember[]; readonly all: number } | null {
-  for (const group of [voters, outgoing]) {
-    const silent = members.filter((member) => group.includes(member.id) && !isThere(member));
-    if (group.length > 0 && silent.length >= group.length / 2) return { silent, all: group.length };
+  for (const shard of [voters, outgoing]) {
+    const silent = members.filter((member) => shard.includes(member.id) && !isThere(member));
+    if (shard.length > 0 && silent.length >= shard.length / 2) return { silent, all: shard.length };
   }
   return null;
 }
 
-function stopped({ configuration, leader, members, storageLost }: Group): Health | null {
+function stopped({ configuration, leader, members, storageLost }: Shard): Health | null {
   if (storageLost)
     return {
       level: "down",
-      text: "All nodes have lost their storage, so waiting does not help. Salvage the other groups, or restore a backup: see `timberline backup --help`.",
+      text: "All nodes have lost their storage, so waiting does not help. Salvage the other shards, or restore a backup: see `timberline backup --help`.",
     };
   if (configuration === null)
     return {
@@ -211,7 +211,7 @@ function wayBack(silent: readonly ClusterMember[], needed: number): string {
   return `The storage of ${named(silent.filter(isFaulty))} is lost or damaged, so waiting does not help: ${salvage}.`;
 }
 
-function weakened({ configuration, members, split, overload }: Group): Health | null {
+function weakened({ configuration, members, split, overload }: Shard): Health | null {
   const waiting = members.filter(isUnstarted);
   const faulty = members.filter(isFaulty);
   const missing = members.filter((member) => !isThere(member));
@@ -244,23 +244,23 @@ function weakened({ configuration, members, split, overload }: Group): Health | 
 }
 
 function wellText(status: ClusterStatus): string {
-  const groups = groupsIn(status);
+  const shards = shardsIn(status);
   const spare = count(
-    Math.min(...groups.map(({ configuration }) => configuration?.faultTolerance ?? 0)),
+    Math.min(...shards.map(({ configuration }) => configuration?.faultTolerance ?? 0)),
     "node",
   );
-  const sleeps = groups.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
-  const leads = groups.length === 1 ? `node ${status.leader} leads` : "each group has a leader";
+  const sleeps = shards.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
+  const leads = shards.length === 1 ? `node ${status.leader} leads` : "each shard has a leader";
   const unknown = status.unhealthySubscriptions === null ? " The subscriptions could not be checked." : "";
-  return `All is well: ${leads}, and ${spare} may fail${groups.length === 1 ? "" : " in each"}.${sleeps}${unknown}`;
+  return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}${unknown}`;
 }
 
-/** The columns in which the command line and the page show a group. */
-export function groupFacts(group: GroupSummary) {
-  const { leader, asleep, members, split } = group;
+/** The columns in which the command line and the page show a shard. */
+export function shardFacts(shard: ShardSummary) {
+  const { leader, asleep, members, split } = shard;
   const well = split ? "splitting" : asleep ? "asleep" : "awake";
   const shares = members.flatMap((member) => storageShare(member) ?? []);
-  const level = troubleOf(group)?.level ?? "well";
+  const level = troubleOf(shard)?.level ?? "well";
   const leading = members.find(({ id }) => id === leader);
   const listed = (some: readonly ClusterMember[]): string =>
     some.map(({ id, region }) => `${id} (${region})`).join(", ");

@@ -1,4 +1,4 @@
-import type { GroupOverload, GroupSplit, GroupSummary } from "../cluster-status.ts";
+import type { ShardOverload, ShardSplit, ShardSummary } from "../cluster-status.ts";
 import { span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck, ms. */
@@ -6,45 +6,45 @@ const stepMsMax = { copying: 3_600_000, founding: 60_000, clearing: 3_600_000 } 
 
 /** What a split does, for somebody who is about to ask for one. */
 export const splitExplanation =
-  "About half of its logs move to a new group, with a leader and nodes of its own. Requests go on meanwhile. Groups never join again.";
+  "About half of its logs move to a new shard, with a leader and nodes of its own. Requests go on meanwhile. Shards never join again.";
 
-/** How far the splits of these groups are, in one sentence for each group that takes part in one. */
-export function progressIn(groups: readonly GroupSummary[]): readonly string[] {
-  return groups.flatMap(({ id, split }) => (split === undefined ? [] : progressText(id, split)));
+/** How far the splits of these shards are, in one sentence for each shard that takes part in one. */
+export function progressIn(shards: readonly ShardSummary[]): readonly string[] {
+  return shards.flatMap(({ id, split }) => (split === undefined ? [] : progressText(id, split)));
 }
 
-function progressText(id: string, split: GroupSplit): string {
+function progressText(id: string, split: ShardSplit): string {
   const { into, step } = split;
   const doing = {
-    copying: `step 1 of 3: the nodes of the new group ${into} copy its logs`,
-    founding: `step 2 of 3: the logs have moved, and the nodes of group ${into} start`,
-    clearing: "step 3 of 3: it deletes its copies of the other group's logs",
+    copying: `step 1 of 3: the nodes of the new shard ${into} copy its logs`,
+    founding: `step 2 of 3: the logs have moved, and the nodes of shard ${into} start`,
+    clearing: "step 3 of 3: it deletes its copies of the other shard's logs",
   }[step];
-  return `Group ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
+  return `Shard ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
 }
 
-function waitsText({ into, waitsFor }: GroupSplit): string {
+function waitsText({ into, waitsFor }: ShardSplit): string {
   if (waitsFor.length === 0) return "";
   const names = new Intl.ListFormat("en").format(waitsFor.map(({ id, region }) => `${id} (${region})`));
-  return ` It waits for ${waitsFor.length === 1 ? "node" : "nodes"} ${names} of group ${into}.`;
+  return ` It waits for ${waitsFor.length === 1 ? "node" : "nodes"} ${names} of shard ${into}.`;
 }
 
 /** What to do about a split whose step takes too long; null: it does not. */
-export function stuckText(split: GroupSplit): string | null {
+export function stuckText(split: ShardSplit): string | null {
   const { into, step, stepMs, waitsFor } = split;
   if (stepMs <= stepMsMax[step]) return null;
   const todo = {
-    copying: "If it does not end, give it up: `timberline groups cancel`.",
-    founding: `Until it ends, the old group frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --group ${into}\`.`,
+    copying: "If it does not end, give it up: `timberline shards cancel`.",
+    founding: `Until it ends, the old shard frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
     clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
   }[step];
-  return `It serves, but the split into group ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
+  return `It serves, but the split into shard ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
 }
 
-/** Why a group over a mark does not split, and what to do. */
-export function overloadText({ mark, reason }: GroupOverload): string {
+/** Why a shard over a mark does not split, and what to do. */
+export function overloadText({ mark, reason }: ShardOverload): string {
   const over = mark === "load" ? "it takes too many writes" : "half of its storage is used";
-  if (reason === "groups-max")
+  if (reason === "shards-max")
     return `It serves, but ${over}, and it is too small to split again. Put new logs into the cluster of another Worker.`;
   const todo =
     mark === "load"

@@ -9,7 +9,7 @@ import {
 } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
-import { firstSlotOf, groupIdOf, hasSlot, holds, slotOf } from "../log/slot.ts";
+import { firstSlotOf, hasSlot, holds, shardIdOf, slotOf } from "../log/slot.ts";
 import {
   type Ancestor,
   type DocumentEntry,
@@ -30,29 +30,29 @@ import {
   type Loss,
   logRowsOf,
   type Part,
-  type WholeGroup,
+  type WholeShard,
 } from "./parts.ts";
 
 /** The contents of a backup at a moment, without the records. */
 export interface Contents {
   readonly cluster: string;
-  /** The groups in the order of their slots, each with its last end. */
-  readonly groups: readonly WholeGroup[];
-  /** The logs, including deleted ones. The logs of each group are in the order of their creation. */
+  /** The shards in the order of their slots, each with its last end. */
+  readonly shards: readonly WholeShard[];
+  /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
   /** The newest document of each subscription, by id. */
   readonly subscriptions: ReadonlyMap<string, Uint8Array>;
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
-  /** What a salvage could not read, with the name of the group. */
-  readonly losses: readonly (Loss & { readonly group: string })[];
+  /** What a salvage could not read, with the name of the shard. */
+  readonly losses: readonly (Loss & { readonly shard: string })[];
 }
 
-/** The groups of a backup, by their names. */
-type Groups = ReadonlyMap<string, WholeGroup>;
+/** The shards of a backup, by their names. */
+type Shards = ReadonlyMap<string, WholeShard>;
 
-/** Names a life among those of all groups. */
-export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
+/** Names a life among those of all shards. */
+export const lifeKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
  * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
@@ -60,16 +60,16 @@ export const lifeKey = (group: string, id: LogId): string => `${group} ${id}`;
  */
 export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
   const lives = new Map<string, Life>();
-  const groups = new Map<string, WholeGroup>();
-  const losses: (Loss & { group: string })[] = [];
+  const shards = new Map<string, WholeShard>();
+  const losses: (Loss & { shard: string })[] = [];
   let head: Head | null = null;
   for await (const part of parts) {
     if (part.kind === "head") head = part;
     if (head === null) break;
-    // The last file says which groups there are.
-    if (part.kind === "head" && firstSlotOf(part.cluster) === 0) groups.clear();
-    if (part.kind === "end") groups.set(head.cluster, { head, end: part });
-    if (part.kind === "loss") losses.push({ ...part, group: head.cluster });
+    // The last file says which shards there are.
+    if (part.kind === "head" && firstSlotOf(part.cluster) === 0) shards.clear();
+    if (part.kind === "end") shards.set(head.cluster, { head, end: part });
+    if (part.kind === "loss") losses.push({ ...part, shard: head.cluster });
     for (const row of logRowsOf(part)) {
       const key = lifeKey(head.cluster, row.log);
       const life = lives.get(key) ?? new Life(head.cluster, row.log);
@@ -79,12 +79,12 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
       else life.add(row, late);
     }
   }
-  const [cluster] = groups.keys();
+  const [cluster] = shards.keys();
   if (cluster === undefined) throw new BackupError("cut", "It is empty.");
-  // A name's newest life in a group may belong to another group. Then its older lives are over too.
-  const ofGroups = [...Map.groupBy(lives.values(), ({ group }) => group).values()];
-  const inGroups = ofGroups.flatMap((own) => [...newestOf(own, groups).values()]);
-  const counted = inGroups.filter((life) => life.countsIn(groups.get(life.group)?.end));
+  // A name's newest life in a shard may belong to another shard. Then its older lives are over too.
+  const ofShards = [...Map.groupBy(lives.values(), ({ shard }) => shard).values()];
+  const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
+  const counted = inShards.filter((life) => life.countsIn(shards.get(life.shard)?.end));
   const documentsOf = (log: string) => [...(counted.find(({ name }) => name === log)?.documents ?? [])];
   const subscriptions = new Map(
     documentsOf(SUBSCRIPTIONS_LOG)
@@ -98,7 +98,7 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   const found = new Map(counted.map((life) => [life, life.found(until)]));
   const named = newestOf(
     counted.filter((life) => found.get(life) !== null),
-    groups,
+    shards,
   );
   const logs = [...found].flatMap(([life, log]) => {
     if (log === null) return [];
@@ -106,15 +106,15 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
-  return { cluster, groups: [...groups.values()], logs: whole, subscriptions, limits, losses };
+  return { cluster, shards: [...shards.values()], logs: whole, subscriptions, limits, losses };
 }
 
 /**
- * The name for a log whose own name goes to a log of another group, which a salvage can cause. Such a log must be restored too,
+ * The name for a log whose own name goes to a log of another shard, which a salvage can cause. Such a log must be restored too,
  * even if it is deleted: forks may read its records. A long name is cut, to make room for the ending.
  */
-const secondNameOf = ({ name, group, id }: FoundLog): string =>
-  `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${groupIdOf(group)}-${id}`;
+const secondNameOf = ({ name, shard, id }: FoundLog): string =>
+  `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${shardIdOf(shard)}-${id}`;
 
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 
@@ -122,16 +122,16 @@ const isSystemLog = (name: string | null): boolean => name !== null && systemLog
  * The newest life of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
  * lives.
  */
-function newestOf(lives: Iterable<Life>, groups: Groups): Map<string, Life> {
+function newestOf(lives: Iterable<Life>, shards: Shards): Map<string, Life> {
   const newest = new Map<string, Life>();
   for (const life of lives)
-    if (life.name !== null && life.replaces(newest.get(life.name), groups)) newest.set(life.name, life);
+    if (life.name !== null && life.replaces(newest.get(life.name), shards)) newest.set(life.name, life);
   return newest;
 }
 
 /** Gathers the rows of one life. The rows come in order, except for archived rows. */
 class Life {
-  readonly group: string;
+  readonly shard: string;
   readonly id: LogId;
   name: string | null = null;
   /** The documents that are not consumers, by key. */
@@ -151,31 +151,31 @@ class Life {
   /** The last records that came in rows without a gap. */
   #run: Span = { from: 0, until: 0 };
 
-  constructor(group: string, id: LogId) {
-    this.group = group;
+  constructor(shard: string, id: LogId) {
+    this.shard = shard;
     this.id = id;
   }
 
   /**
-   * Compares two lives of a name. They are in different groups only if a salvage lacks a group's last entries. Then the
-   * deletion of one says nothing about the other, and requests find the one in the name's own group, even if it is older.
+   * Compares two lives of a name. They are in different shards only if a salvage lacks a shard's last entries. Then the
+   * deletion of one says nothing about the other, and requests find the one in the name's own shard, even if it is older.
    */
-  replaces(other: Life | undefined, groups: Groups): boolean {
+  replaces(other: Life | undefined, shards: Shards): boolean {
     if (other === undefined) return true;
-    if (other.group === this.group) return this.id > other.id;
+    if (other.shard === this.shard) return this.id > other.id;
     if (other.#deleted !== this.#deleted) return other.#deleted;
-    if (other.#isAtHome(groups) !== this.#isAtHome(groups)) return this.#isAtHome(groups);
+    if (other.#isAtHome(shards) !== this.#isAtHome(shards)) return this.#isAtHome(shards);
     return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
   }
 
-  #isAtHome(groups: Groups): boolean {
-    const slots = groups.get(this.group)?.end.slots;
+  #isAtHome(shards: Shards): boolean {
+    const slots = shards.get(this.shard)?.end.slots;
     return slots !== undefined && hasSlot(slots, slotOf(this.name ?? ""));
   }
 
   /**
-   * Whether the life belongs to its group at the group's end. After a split, both groups have the states of the other half's logs,
-   * and delete them. The first group has the subscriptions, and the other groups have only copies of its limits.
+   * Whether the life belongs to its shard at the shard's end. After a split, both shards have the states of the other half's logs,
+   * and delete them. The first shard has the subscriptions, and the other shards have only copies of its limits.
    */
   countsIn(end: End | undefined): boolean {
     const [name, state] = [this.name, this.#state];
@@ -237,7 +237,7 @@ class Life {
 
   /** The log as of the moment. Null: it is a log of the system, or did not exist yet. */
   found(until: Moment): FoundLog | null {
-    const { group, id, name } = this;
+    const { shard, id, name } = this;
     const state = this.#state;
     if (name === null || state === null || isSystemLog(name)) return null;
     if (isLate({ timestamp: state.createdAt }, id, until)) return null;
@@ -252,7 +252,7 @@ class Life {
       tail,
     );
     return {
-      group,
+      shard,
       id,
       name,
       state,
@@ -293,19 +293,19 @@ const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: fals
 
 /** Selects all logs. A fork stays a fork if the backup has its source. */
 export function allLogs({ logs }: Contents): Selection {
-  const present = new Set(logs.map(({ group, id }) => lifeKey(group, id)));
+  const present = new Set(logs.map(({ shard, id }) => lifeKey(shard, id)));
   const targets = logs.map((log) => {
     const { fork } = log.state;
     const state = {
       ...log.state,
-      fork: fork !== null && present.has(lifeKey(log.group, fork.source)) ? fork : null,
+      fork: fork !== null && present.has(lifeKey(log.shard, fork.source)) ? fork : null,
     };
     return { log, name: log.name, state, archived: log.archived };
   });
   return {
     targets,
     sources: new Map(
-      targets.map((target) => [lifeKey(target.log.group, target.log.id), { target, ...everything }]),
+      targets.map((target) => [lifeKey(target.log.shard, target.log.id), { target, ...everything }]),
     ),
   };
 }
@@ -317,15 +317,15 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
   const { fork, earliest, start } = log.state;
   const state = { ...log.state, fork: null, start: fork !== null && earliest < start ? earliest : start };
   const lineage = fork?.lineage ?? [];
-  const neighbours = logs.filter(({ group }) => group === log.group);
+  const neighbours = logs.filter(({ shard }) => shard === log.shard);
   const shared = lineage.flatMap((ancestor) => archivedIn(ancestor, neighbours));
   const target = { log, name, state, archived: [...shared, ...log.archived] };
   const sources = new Map<string, Source>();
   for (const [at, { log: id, until }] of lineage.entries()) {
     const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
-    sources.set(lifeKey(log.group, id), { target, from: first, until, isInherited: true });
+    sources.set(lifeKey(log.shard, id), { target, from: first, until, isInherited: true });
   }
-  return { targets: [target], sources: sources.set(lifeKey(log.group, log.id), { target, ...everything }) };
+  return { targets: [target], sources: sources.set(lifeKey(log.shard, log.id), { target, ...everything }) };
 }
 
 /** The archived records that a fork shares with one of its ancestors. */

@@ -2,11 +2,11 @@ import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
-  /** The name of its group. Ids count in each group alone. A fork is in the group of its source. */
-  readonly group: string;
+  /** The name of its shard. Ids count in each shard alone. A fork is in the shard of its source. */
+  readonly shard: string;
   readonly id: LogId;
   readonly name: string;
-  /** Set if a log of another group has taken its name. Then `name` is its second name. */
+  /** Set if a log of another shard has taken its name. Then `name` is its second name. */
   readonly isHidden?: true;
   /** The newest state, even if it comes from after the moment. */
   readonly state: LogState;
@@ -42,11 +42,11 @@ export interface Span {
  * can't have one in its middle. The newest records stay, so that sequence numbers, producers and readers go on.
  */
 export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {
-  const byGroup = Map.groupBy(logs, ({ group }) => group);
-  return [...byGroup.values()].flatMap(inGroup);
+  const byShard = Map.groupBy(logs, ({ shard }) => shard);
+  return [...byShard.values()].flatMap(inShard);
 }
 
-function inGroup(found: readonly FoundLog[]): readonly FoundLog[] {
+function inShard(found: readonly FoundLog[]): readonly FoundLog[] {
   const logs = new Map(found.map((log) => [log.id, log]));
   // A fork shows how far its source went, even if the source's last rows are missing.
   for (const { log: id, until } of found.flatMap(({ state }) => state.fork?.lineage ?? [])) {

@@ -10,7 +10,7 @@ import {
   toText,
   unpack,
 } from "../log/packed.ts";
-import { clusterNameOf, groupNameAt, SLOTS, type Slots } from "../log/slot.ts";
+import { clusterNameOf, SLOTS, type Slots, shardNameAt } from "../log/slot.ts";
 import type { LogEntry, LogId } from "../log/types.ts";
 import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
@@ -21,19 +21,19 @@ const backupVersion = 1;
 const mark = "timberline-backup";
 
 /**
- * A backup is a list of Raft groups, whose ranges of slots add up to all slots (decision 23). They come in the order of their
- * slots. A group begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
- * range of slots. Only logs in that range count: a split leaves rows of the other half in both groups. Each part is one frame.
- * Indexes, and so the ids of logs, count in each group alone.
+ * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
+ * slots. A shard begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
+ * range of slots. Only logs in that range count: a split leaves rows of the other half in both shards. Each part is one frame.
+ * Indexes, and so the ids of logs, count in each shard alone.
  */
 export type Part = Head | Rows | Archived | Loss | End;
 
 export interface Head {
   readonly kind: "head";
-  /** The name of the group. The first group has the name of its cluster. */
+  /** The name of the shard. The first shard has the name of its cluster. */
   readonly cluster: string;
   /**
-   * When the group was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the group
+   * When the shard was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the shard
    * was too full to store this time.
    */
   readonly since: number;
@@ -41,7 +41,7 @@ export interface Head {
   readonly salvagedFrom?: SalvagedFrom;
 }
 
-/** Who gave the rows of a salvaged group: its members under a leader, no node at all, or one node whose log ended in `lastTerm`. */
+/** Who gave the rows of a salvaged shard: its members under a leader, no node at all, or one node whose log ended in `lastTerm`. */
 export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
 
 const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
@@ -71,7 +71,7 @@ const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-nod
 
 /**
  * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is known.
- * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new group that begins at the slot `at`.
+ * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new shard that begins at the slot `at`.
  * `silent-node`: the node with the number `at`.
  */
 export interface Loss {
@@ -81,7 +81,7 @@ export interface Loss {
   readonly log: string | null;
 }
 
-/** The end of a group. Its rows are the group as of `index`. `at` is the time of that state, ms since the epoch. */
+/** The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, ms since the epoch. */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
@@ -89,8 +89,8 @@ export interface End {
   readonly slots: Slots;
 }
 
-/** The two ends of a group that a backup has in full. */
-export interface WholeGroup {
+/** The two ends of a shard that a backup has in full. */
+export interface WholeShard {
   readonly head: Head;
   readonly end: End;
 }
@@ -117,36 +117,36 @@ function fieldsOf(part: Part): readonly unknown[] {
 
 /** How far a backup is written or read. */
 export class Position {
-  /** The groups that have ended. */
-  readonly groups: WholeGroup[] = [];
-  /** The head of the present group. Null: that head comes next. */
+  /** The shards that have ended. */
+  readonly shards: WholeShard[] = [];
+  /** The head of the present shard. Null: that head comes next. */
   head: Head | null = null;
-  /** Where the rows of the present group end. Null: it has none yet. */
+  /** Where the rows of the present shard end. Null: it has none yet. */
   upTo: Index | null = null;
-  readonly #earlier: readonly WholeGroup[] | null;
+  readonly #earlier: readonly WholeShard[] | null;
 
-  /** `earlier` has the groups of the backup that this one continues. Null: it may continue any backup. */
-  constructor(earlier: readonly WholeGroup[] | null = []) {
+  /** `earlier` has the shards of the backup that this one continues. Null: it may continue any backup. */
+  constructor(earlier: readonly WholeShard[] | null = []) {
     this.#earlier = earlier;
   }
 
-  /** The first slot of the present group. */
+  /** The first slot of the present shard. */
   get slot(): number {
-    return this.groups.at(-1)?.end.slots.until ?? 0;
+    return this.shards.at(-1)?.end.slots.until ?? 0;
   }
 
-  /** This backup, or the earlier one, has all rows of the present group up to this index. */
+  /** This backup, or the earlier one, has all rows of the present shard up to this index. */
   get after(): Index {
-    return this.upTo ?? this.#earlierGroup?.end.index ?? toIndex(0);
+    return this.upTo ?? this.#earlierShard?.end.index ?? toIndex(0);
   }
 
-  /** The present group in the earlier backup. A group that has split off since is not there, and begins with its first row. */
-  get #earlierGroup(): WholeGroup | undefined {
+  /** The present shard in the earlier backup. A shard that has split off since is not there, and begins with its first row. */
+  get #earlierShard(): WholeShard | undefined {
     return this.#earlier?.find(({ end }) => end.slots.from === this.slot);
   }
 
   get isEmpty(): boolean {
-    return this.head === null && this.groups.length === 0;
+    return this.head === null && this.shards.length === 0;
   }
 
   get isWhole(): boolean {
@@ -155,21 +155,21 @@ export class Position {
 
   /** Whether a part can come next. */
   isNext(part: Part): boolean {
-    if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextGroup(part);
+    if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextShard(part);
     if (part.kind !== "rows" && part.kind !== "end") return part.kind !== "head";
     if (part.kind === "end" && part.slots.from !== this.slot) return false;
     const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
     return mayBeginAnywhere || this.after === (part.kind === "rows" ? part.after : part.index);
   }
 
-  #isNextGroup(head: Head): boolean {
-    const { cluster } = this.groups[0]?.head ?? head;
-    return head.cluster === groupNameAt(clusterNameOf(cluster), this.slot);
+  #isNextShard(head: Head): boolean {
+    const { cluster } = this.shards[0]?.head ?? head;
+    return head.cluster === shardNameAt(clusterNameOf(cluster), this.slot);
   }
 
-  /** Whether this head continues the present group of the earlier backup, if that has the group. */
+  /** Whether this head continues the present shard of the earlier backup, if that has the shard. */
   continuesEarlier(head: Head): boolean {
-    const earlier = this.#earlierGroup;
+    const earlier = this.#earlierShard;
     return earlier === undefined || continues(head, earlier.head);
   }
 
@@ -178,7 +178,7 @@ export class Position {
     if (part.kind === "head") this.head = part;
     if (part.kind === "rows") this.upTo = part.upTo;
     if (part.kind !== "end" || this.head === null) return;
-    this.groups.push({ head: this.head, end: part });
+    this.shards.push({ head: this.head, end: part });
     this.head = null;
     this.upTo = null;
   }
@@ -201,7 +201,7 @@ export async function* partsOf(
 /** The error for a part that can't come next. */
 function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): BackupError {
   if (part.kind === "head" && head === null && !isWhole)
-    return new BackupError("damaged", "It lacks a group, or has one of another cluster.");
+    return new BackupError("damaged", "It lacks a shard, or has one of another cluster.");
   const isStart = part.kind === "rows" || (part.kind === "end" && part.slots.from === slot);
   if (head === null || upTo !== null || !isStart)
     return new BackupError("damaged", "Its parts are not in their order.");

@@ -42,25 +42,25 @@ export async function* stepsOf(
   do {
     const { taken } = replay;
     replay.leftOut.clear();
-    yield* pass(read(), (group, row) => replay.row(group, row));
+    yield* pass(read(), (shard, row) => replay.row(shard, row));
     if (replay.leftOut.size > 0 && replay.taken === taken)
       throw new BackupError("damaged", "It lacks records.");
   } while (replay.leftOut.size > 0);
   for (const target of selection.targets) yield* replay.reach(target);
   if (selection.targets.some(({ log }) => log.snapshotRow !== null))
-    yield* pass(read(), (group, row) => replay.snapshot(group, row));
+    yield* pass(read(), (shard, row) => replay.snapshot(shard, row));
   for (const target of selection.targets) yield* replay.finish(target);
 }
 
 /** Reads a backup once, and gives the steps for each of its rows. */
 async function* pass(
   parts: AsyncIterable<Part>,
-  stepsFor: (group: string, row: LogRow) => Iterable<RestoreCommand>,
+  stepsFor: (shard: string, row: LogRow) => Iterable<RestoreCommand>,
 ): AsyncGenerator<RestoreCommand> {
-  let group = "";
+  let shard = "";
   for await (const part of parts) {
-    if (part.kind === "head") group = part.cluster;
-    for (const row of logRowsOf(part)) yield* stepsFor(group, row);
+    if (part.kind === "head") shard = part.cluster;
+    for (const row of logRowsOf(part)) yield* stepsFor(shard, row);
   }
 }
 
@@ -79,8 +79,8 @@ class Replay {
     this.#options = options;
   }
 
-  *row(group: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const source = this.#sources.get(lifeKey(group, log));
+  *row(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
+    const source = this.#sources.get(lifeKey(shard, log));
     if (source === undefined || isLate(entry, index, this.#options.until)) return;
     const batch = batchFrom(source, entry);
     if (batch === null) return;
@@ -108,8 +108,8 @@ class Replay {
   }
 
   /** The step for a row, if that row holds the snapshot of a log to restore. */
-  *snapshot(group: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const target = this.#sources.get(lifeKey(group, log))?.target;
+  *snapshot(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
+    const target = this.#sources.get(lifeKey(shard, log))?.target;
     if (target?.log.snapshotRow !== index || target.log.deleted) return;
     if (entry.kind === "document" && entry.value !== null)
       yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
@@ -130,7 +130,7 @@ class Replay {
 
   /** The log that a fork shares records with; undefined: none, or the records are copied. */
   #sourceOf({ log, state }: Target): Target | undefined {
-    return state.fork === null ? undefined : this.#sources.get(lifeKey(log.group, state.fork.source))?.target;
+    return state.fork === null ? undefined : this.#sources.get(lifeKey(log.shard, state.fork.source))?.target;
   }
 
   /** Goes to the end of a log, whose last records may be trimmed. */

@@ -62,8 +62,8 @@ export function archival(log: LogId, volume: Volume, view: LogView, now: number)
  * - An object's name has the term of its volume's entry. No entry of an older term can commit after the entry at `index`.
  * - No new volume begins before `nextToArchive`, which never goes back.
  *
- * An object of a newer term is left alone: its entry may still come. All groups of a cluster share their archive, so an
- * object outside of the group's `slots` is left alone too. A group that splits off after `index` has only newer terms. For
+ * An object of a newer term is left alone: its entry may still come. All shards of a cluster share their archive, so an
+ * object outside of the shard's `slots` is left alone too. A shard that splits off after `index` has only newer terms. For
  * `known`, see `firstNeeded`.
  */
 export function isObsolete(

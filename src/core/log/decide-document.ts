@@ -36,7 +36,7 @@ export function decideDocument(command: DocumentCommand, subject: Subject): Deci
   }));
 }
 
-/** Only a name that never had a log gets an alias, and only once. So all logs of a name are in one group. */
+/** Only a name that never had a log gets an alias, and only once. So all logs of a name are in one shard. */
 function aliasRefusal(name: string, view: LogView): Refusal | null {
   if (view.life(name) !== null) return { reason: "name-taken" };
   const slot = aliasOf(name, view);

@@ -67,19 +67,19 @@ export const BACKUPS_LOG = "_backups";
 /** The log whose documents are the limits of tenants. */
 export const TENANTS_LOG = "_tenants";
 
-/** The log whose documents are aliases. An alias says that a name belongs to another group (decision 24). */
+/** The log whose documents are aliases. An alias says that a name belongs to another shard (decision 24). */
 export const ALIASES_LOG = "_aliases";
 
-/** The log whose documents are the steps of a group's splits (decision 25). */
-export const GROUPS_LOG = "_groups";
+/** The log whose documents are the steps of a shard's splits (decision 25). */
+export const SHARDS_LOG = "_shards";
 
-/** The logs that clients do not see. No split moves them: each group can have its own. */
+/** The logs that clients do not see. No split moves them: each shard can have its own. */
 export const systemLogs: readonly string[] = [
   SUBSCRIPTIONS_LOG,
   BACKUPS_LOG,
   TENANTS_LOG,
   ALIASES_LOG,
-  GROUPS_LOG,
+  SHARDS_LOG,
 ];
 
 /** The prefix of the keys of subscriptions in `SUBSCRIPTIONS_LOG`. */

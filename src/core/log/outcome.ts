@@ -115,9 +115,9 @@ export type Refusal =
   | { readonly reason: "overtaken" }
   /** A log of this name exists, with other settings than asked for. */
   | { readonly reason: "log-exists" }
-  /** The name has an alias, or a log that a split has moved: the group that has `slot` knows more. */
+  /** The name has an alias, or a log that a split has moved: the shard that has `slot` knows more. */
   | { readonly reason: "moved"; readonly slot: number }
-  /** The name belongs to one group, and the source of the fork to another. */
+  /** The name belongs to one shard, and the source of the fork to another. */
   | { readonly reason: "name-taken" }
   /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }

@@ -5,7 +5,7 @@ import { pack, toNatural, unpack } from "./packed.ts";
 import type { DocumentCommand } from "./types.ts";
 import type { Life, LogView } from "./view.ts";
 
-/** The number of slots. Each log has a slot, so that Raft groups can divide a cluster's logs by ranges of slots (decision 23). */
+/** The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots (decision 23). */
 export const SLOTS = 0x1_0000;
 
 /**
@@ -33,11 +33,11 @@ function mixed(crc: number): number {
   return Math.imul(half ^ (half >>> 13), 0xc2b2_ae35);
 }
 
-/** How many groups a cluster can begin with. Each group with a lost member stays awake and is billed, so the number is small. */
-export const groupCounts = [1, 2, 4, 8, 16] as const;
+/** How many shards a cluster can begin with. Each shard with a lost member stays awake and is billed, so the number is small. */
+export const shardCounts = [1, 2, 4, 8, 16] as const;
 
-/** The most groups of a cluster. */
-export const groupsMax = 16;
+/** The most shards of a cluster. */
+export const shardsMax = 16;
 
 /** The slots from `from` up to, but without, `until`. */
 export interface Slots {
@@ -45,7 +45,7 @@ export interface Slots {
   readonly until: number;
 }
 
-/** The slots of a cluster's only group. */
+/** The slots of a cluster's only shard. */
 export const allSlots: Slots = { from: 0, until: SLOTS };
 
 export const isWhole = ({ from, until }: Slots): boolean => until - from === SLOTS;
@@ -55,53 +55,53 @@ export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <
 /** Where a split cuts these slots. */
 export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
 
-/** Whether both halves would be large enough for a cluster of at most `groups` groups. So no group needs to count the others. */
-export const maySplit = ({ from, until }: Slots, groups: number): boolean =>
-  until - from >= (1.5 * SLOTS) / groups;
+/** Whether both halves would be large enough for a cluster of at most `shards` shards. So no shard needs to count the others. */
+export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
+  until - from >= (1.5 * SLOTS) / shards;
 
-/** Whether a log belongs to the group with these slots. Each group has its own system logs. */
+/** Whether a log belongs to the shard with these slots. Each shard has its own system logs. */
 export const holds = (slots: Slots, life: Pick<Life, "name" | "state">): boolean =>
   isWhole(slots) || systemLogs.includes(life.name) || hasSlot(slots, slotOfLife(life));
 
 /** Where a command is decided. */
 export interface Home {
-  /** The slots of the group. */
+  /** The slots of the shard. */
   readonly slots: Slots;
-  /** The slot by which the request has found the group, if that is not the slot of its log's name. */
+  /** The slot by which the request has found the shard, if that is not the slot of its log's name. */
   readonly slot?: number | undefined;
 }
 
-/** The home of all logs of a cluster with one group. */
+/** The home of all logs of a cluster with one shard. */
 export const everywhere: Home = { slots: allSlots };
 
-/** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another group. */
+/** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another shard. */
 export function slotToStore(name: string, { slots, slot }: Home): Pick<Life["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
-/** The id of the group that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */
-export const groupIdAt = (slot: number): string =>
+/** The id of the shard that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */
+export const shardIdAt = (slot: number): string =>
   slot
     .toString(16)
     .padStart(4, "0")
     .replace(/(?<=.)0+$/, "");
 
-/** The name of a group, which also names its objects. The first group has the name of its cluster, the others `main~8` and so on. */
-export const groupNameAt = (cluster: string, slot: number): string =>
-  slot === 0 ? cluster : `${cluster}~${groupIdAt(slot)}`;
+/** The name of a shard, which also names its objects. The first shard has the name of its cluster, the others `main~8` and so on. */
+export const shardNameAt = (cluster: string, slot: number): string =>
+  slot === 0 ? cluster : `${cluster}~${shardIdAt(slot)}`;
 
-/** The cluster of the group with this name. */
-export const clusterNameOf = (group: string): string => group.split("~", 1)[0] ?? "";
+/** The cluster of the shard with this name. */
+export const clusterNameOf = (shard: string): string => shard.split("~", 1)[0] ?? "";
 
-/** The id of the group with this name. */
-export const groupIdOf = (group: string): string => group.split("~")[1] ?? "0";
+/** The id of the shard with this name. */
+export const shardIdOf = (shard: string): string => shard.split("~")[1] ?? "0";
 
-/** The first slot of the group with this name. */
-export const firstSlotOf = (group: string): number => Number.parseInt(groupIdOf(group).padEnd(4, "0"), 16);
+/** The first slot of the shard with this name. */
+export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(shard).padEnd(4, "0"), 16);
 
-/** The slots of a node's group, unless splits have cut them. The groups of a bootstrap have equal shares (decision 24). */
-export function firstSlotsOf({ cluster, groups = 1 }: Pick<Identity, "cluster" | "groups">): Slots {
-  const [from, share] = [firstSlotOf(cluster), SLOTS / groups];
+/** The slots of a node's shard, unless splits have cut them. The shards of a bootstrap have equal shares (decision 24). */
+export function firstSlotsOf({ cluster, shards = 1 }: Pick<Identity, "cluster" | "shards">): Slots {
+  const [from, share] = [firstSlotOf(cluster), SLOTS / shards];
   return { from, until: from - (from % share) + share };
 }
 
@@ -118,7 +118,7 @@ export function aliasOf(name: string, view: LogView): number | null {
 }
 
 /**
- * The slot at which to look for a name, if another group has it; else null. `life` is the name's newest life in this group. After
+ * The slot at which to look for a name, if another shard has it; else null. `life` is the name's newest life in this shard. After
  * a split it may belong to the other half, which then knows where the name has gone since.
  */
 export function movedTo(name: string, life: Life | null, view: LogView, slots: Slots): number | null {

@@ -4,19 +4,19 @@ import { pack, toList, toNatural, toText, unpack } from "./packed.ts";
 import type { Document } from "./view.ts";
 
 /**
- * The steps of a split (decision 25). Each is a document of its own in `GROUPS_LOG`, so its version is the index of the step.
+ * The steps of a split (decision 25). Each is a document of its own in `SHARDS_LOG`, so its version is the index of the step.
  *
- * - `planned`: the nodes of the new group copy the old group's rows.
- * - `split`: from this entry on, the slots belong to the new group.
- * - `released`: the new group needs no more rows of the old one.
- * - `cleared`: this group has deleted the logs of the other one. Each of the two groups writes this step for itself.
- * - `cancelled`: in place of `split`. The old group keeps the slots, and the new group's name is not used again.
+ * - `planned`: the nodes of the new shard copy the old shard's rows.
+ * - `split`: from this entry on, the slots belong to the new shard.
+ * - `released`: the new shard needs no more rows of the old one.
+ * - `cleared`: this shard has deleted the logs of the other one. Each of the two shards writes this step for itself.
+ * - `cancelled`: in place of `split`. The old shard keeps the slots, and the new shard's name is not used again.
  */
 export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
 
-/** What a Worker must know of a split, to find the new group. */
+/** What a Worker must know of a split, to find the new shard. */
 export interface Cut {
-  /** The first slot of the new group. */
+  /** The first slot of the new shard. */
   readonly at: number;
   /** The regions of its nodes 1, 2 … */
   readonly regions: readonly string[];
@@ -24,9 +24,9 @@ export interface Cut {
 
 /** A split, as far as a node's log has its steps, committed or not. */
 export interface Split extends Cut {
-  /** The old group's voters at the time of the plan. Node 1 of the new group copies the first one, and so on. */
+  /** The old shard's voters at the time of the plan. Node 1 of the new shard copies the first one, and so on. */
   readonly voters: readonly NodeId[];
-  /** The first leader of the new group. Null before the step `split`. */
+  /** The first leader of the new shard. Null before the step `split`. */
   readonly leader: NodeId | null;
   /** The index of each step. `NEVER`: the log does not have it. */
   readonly steps: Readonly<Record<Step, Index>>;
@@ -50,7 +50,7 @@ export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters"
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
 
-/** The splits that the documents of `GROUPS_LOG` describe, in the order of their plans. Throws `CodecError`. */
+/** The splits that the documents of `SHARDS_LOG` describe, in the order of their plans. Throws `CodecError`. */
 export function splitsIn(documents: readonly Document[]): readonly Split[] {
   const splits = new Map<number, Split>();
   for (const { key, value, version, timestamp } of documents.toSorted((a, b) => a.version - b.version)) {

@@ -74,7 +74,7 @@ export interface LogState extends Settings {
   /** Null for a log that was not restored. */
   readonly restored: Restored | null;
   readonly changedAt: ChangeTimes;
-  /** The slot of a log that is no fork, and was made in another group than that of its name. */
+  /** The slot of a log that is no fork, and was made in another shard than that of its name. */
   readonly slot?: number;
   /** Absent if no fence has changed the token since the log was created or restored. */
   readonly fencedAt?: FencedAt;

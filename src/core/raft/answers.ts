@@ -76,7 +76,7 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   if (next < progress.nextIndex) probeFrom(progress, next, false);
 }
 
-/** The peer takes no part any more. Its entries in flight count as lost, so the group stays awake until the peer is replaced. */
+/** The peer takes no part any more. Its entries in flight count as lost, so the shard stays awake until the peer is replaced. */
 export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
   const progress = leader.peers.get(from);
   if (progress === undefined) return;

@@ -31,7 +31,7 @@ export interface Replacement {
   readonly by: NodeId;
   /** When it began, ms since the epoch. */
   readonly timestamp: number;
-  /** How many replacements the group has begun, with this one. */
+  /** How many replacements the shard has begun, with this one. */
   readonly count: number;
 }
 
@@ -102,11 +102,11 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
 
 /** The identity of a node. Written once, when it becomes a node of its cluster. */
 export interface Identity {
-  /** The name of its Raft group. With only one group, that is the name of the cluster. */
+  /** The name of its Raft group. With only one shard, that is the name of the cluster. */
   readonly cluster: string;
-  /** How many groups the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
-  readonly groups?: number;
-  /** Set for the first nodes of a group that is split off. Consensus does not use it. */
+  /** How many shards the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
+  readonly shards?: number;
+  /** Set for the first nodes of a shard that is split off. Consensus does not use it. */
   readonly origin?: Origin;
   readonly id: NodeId;
   /** Its region: a location hint. */
@@ -119,11 +119,11 @@ export interface Identity {
   readonly configurationIndex: Index;
 }
 
-/** The plan from which a node of a new group is born (decision 25). */
+/** The plan from which a node of a new shard is born (decision 25). */
 export interface Origin {
-  /** The name of the old group. */
-  readonly group: string;
-  /** The index of the plan in that group's log. */
+  /** The name of the old shard. */
+  readonly shard: string;
+  /** The index of the plan in that shard's log. */
   readonly index: Index;
   /** The members to pull rows from. The first is the one that this node copies. */
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
@@ -160,15 +160,15 @@ export type Phase = "prepared" | "started";
  * still the same node.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
-  const key = ({ cluster, groups = 1, id, region, regions, configuration, origin }: Identity): string =>
+  const key = ({ cluster, shards = 1, id, region, regions, configuration, origin }: Identity): string =>
     JSON.stringify([
       cluster,
-      groups,
+      shards,
       id,
       region,
       regions,
       configuration.voters.includes(id),
-      origin && [origin.group, origin.index],
+      origin && [origin.shard, origin.index],
     ]);
   return key(a) === key(b);
 }

@@ -52,6 +52,6 @@ function leadershipChange(before: ClusterStatus, after: ClusterStatus): readonly
   return [`Node ${after.leader} ${isAgain ? "leads again" : "leads now"}, in term ${after.term}.`];
 }
 
-const subjectOf = ({ group }: ClusterStatus): string => (group === undefined ? "The cluster" : "The group");
+const subjectOf = ({ shard }: ClusterStatus): string => (shard === undefined ? "The cluster" : "The shard");
 
 const named = ({ id, region }: ClusterMember): string => `Node ${id} (${region})`;

@@ -1,6 +1,6 @@
-import type { ClusterStatus, GroupSummary } from "../../client/cluster-status.ts";
-import { groupFacts, replacementText } from "../../client/wording/health.ts";
-import { GroupChoice, nodeMs, useClusterNow, Verdict } from "../cluster-now.tsx";
+import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
+import { replacementText, shardFacts } from "../../client/wording/health.ts";
+import { nodeMs, ShardChoice, useClusterNow, Verdict } from "../cluster-now.tsx";
 import { type Asked, historyHook, type Look, useAnswer } from "../hooks.ts";
 import { watchMs } from "../paces.ts";
 import { useSession } from "../session.ts";
@@ -8,7 +8,7 @@ import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
 import { Members, withPaces } from "./members.tsx";
-import { SplitGroup, SplitProgress } from "./splits.tsx";
+import { SplitProgress, SplitShard } from "./splits.tsx";
 import { WorldMap } from "./world-map.tsx";
 
 interface Change {
@@ -22,18 +22,18 @@ const useChanges = historyHook(withChanges);
 const useElections = historyHook(withElections);
 const usePaces = historyHook(withPaces);
 
-/** The nodes of the cluster, and what happens to them. Of several groups it shows a summary, and the nodes of the chosen group. */
+/** The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of the chosen shard. */
 export function ClusterView() {
-  const { value: whole, error, group } = useClusterNow();
-  const chosen = useGroupStatus();
+  const { value: whole, error, shard } = useClusterNow();
+  const chosen = useShardStatus();
   const { value: status } = chosen;
-  const changes = useChanges(status, group);
-  const elections = useElections(status, group);
-  const paces = usePaces(status, group);
+  const changes = useChanges(status, shard);
+  const elections = useElections(status, shard);
+  const paces = usePaces(status, shard);
   const actions = status && (
     <>
       <AddMember status={status} />
-      <SplitGroup status={status} />
+      <SplitShard status={status} />
     </>
   );
   return (
@@ -43,18 +43,18 @@ export function ClusterView() {
           Cluster {whole?.name}
           {whole?.jurisdiction && `, in the ${whole.jurisdiction.toUpperCase()}`}
         </h1>
-        {whole?.groups === undefined && actions}
+        {whole?.shards === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />
       <Verdict elections={elections.length} />
       <SplitProgress />
-      {whole?.groups && (
+      {whole?.shards && (
         <>
-          <h2>{whole.groups.length} groups</h2>
-          <Table columns={groupColumns} rows={whole.groups} by="id" />
+          <h2>{whole.shards.length} shards</h2>
+          <Table columns={shardColumns} rows={whole.shards} by="id" />
           <div class="row">
-            <h2 class="grow">The nodes of group {group}</h2>
-            <GroupChoice />
+            <h2 class="grow">The nodes of shard {shard}</h2>
+            <ShardChoice />
             {actions}
           </div>
         </>
@@ -72,35 +72,35 @@ export function ClusterView() {
   );
 }
 
-/** The status of the chosen group. The cluster's status shows the first group, so only another group needs a request. */
-function useGroupStatus(): Partial<Asked<ClusterStatus | undefined>> {
+/** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
+function useShardStatus(): Partial<Asked<ClusterStatus | undefined>> {
   const { client } = useSession();
-  const { value: whole, group } = useClusterNow();
+  const { value: whole, shard } = useClusterNow();
   const { value, error } = useAnswer(
     async (signal) =>
-      group === "0" ? undefined : client.cluster().status({ group, timeoutMs: nodeMs, signal }),
-    group,
-    group === "0" ? undefined : watchMs.nodes,
+      shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeMs, signal }),
+    shard,
+    shard === "0" ? undefined : watchMs.nodes,
   );
-  if (group === "0") return { value: whole };
-  // The answer about the group that was chosen before must not be shown, or acted on.
-  return { value: value?.group === group ? value : undefined, error };
+  if (shard === "0") return { value: whole };
+  // The answer about the shard that was chosen before must not be shown, or acted on.
+  return { value: value?.shard === shard ? value : undefined, error };
 }
 
 const stateClasses = { well: "well", warning: "warning", down: "bad" } as const;
 
-const groupColumns: readonly Column<GroupSummary>[] = [
-  { title: "Group", isHeader: true, cell: ({ id }) => id },
-  { title: "Leader", class: "head", cell: (group) => groupFacts(group).leader },
+const shardColumns: readonly Column<ShardSummary>[] = [
+  { title: "Shard", isHeader: true, cell: ({ id }) => id },
+  { title: "Leader", class: "head", cell: (shard) => shardFacts(shard).leader },
   {
     title: "State",
-    cell(group) {
-      const { level, state } = groupFacts(group);
+    cell(shard) {
+      const { level, state } = shardFacts(shard);
       return <span class={stateClasses[level]}>{state}</span>;
     },
   },
-  { title: "Nodes down", cell: (group) => groupFacts(group).silent },
-  { title: "Storage", class: "number", cell: (group) => groupFacts(group).storage },
+  { title: "Nodes down", cell: (shard) => shardFacts(shard).silent },
+  { title: "Storage", class: "number", cell: (shard) => shardFacts(shard).storage },
 ];
 
 function withChanges(

@@ -23,7 +23,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     name: "Make leader",
     says: `Node ${id} (${region}) becomes the leader. Nothing is lost; appends wait for a moment.`,
     isDisabled: state !== "started" || role === "leader" || part !== "voter",
-    run: () => client.cluster().transfer(id, { group: status.group }),
+    run: () => client.cluster().transfer(id, { shard: status.shard }),
   };
   const replace = {
     name: "Replace",
@@ -60,10 +60,10 @@ export function AddMember({ status }: ChangeProps) {
 }
 
 /** Changes the members, but only if the configuration is still the one that the person has seen. */
-function useChange({ configuration, group }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
+function useChange({ configuration, shard }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
   const cluster = useSession().client.cluster();
   const expected = configuration === null ? {} : { expectedIndex: configuration.index };
-  return (change) => cluster.changeMembers({ ...change, ...expected }, { group });
+  return (change) => cluster.changeMembers({ ...change, ...expected }, { shard });
 }
 
 function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
@@ -87,7 +87,7 @@ function RegionField({ others, proposed }: RegionFieldProps) {
   const regions = regionsWithin[useClusterNow().value?.jurisdiction ?? "none"];
   const used = others.map(({ region }) => elsewhere[region] ?? region);
   const usable = regions.filter((region) => !(region in elsewhere));
-  const groups = {
+  const shards = {
     "Without a node": usable.filter((region) => !used.includes(region)),
     "With a node: both may fail together": usable.filter((region) => used.includes(region)),
     "No objects there: it starts elsewhere": regions.filter((region) => region in elsewhere),
@@ -96,10 +96,10 @@ function RegionField({ others, proposed }: RegionFieldProps) {
     <label>
       Where the new node lives
       <select name="region">
-        {Object.entries(groups)
+        {Object.entries(shards)
           .filter(([, members]) => members.length > 0)
-          .map(([group, members]) => (
-            <optgroup key={group} label={group}>
+          .map(([shard, members]) => (
+            <optgroup key={shard} label={shard}>
               {members.map((region) => (
                 <option key={region} value={region} selected={region === proposed}>
                   {places[region]} ({region})

@@ -97,16 +97,16 @@ interface Line {
   readonly value: number;
 }
 
-/** What one answer of `GET /metrics` says about the nodes of one group. */
+/** What one answer of `GET /metrics` says about the nodes of one shard. */
 export class Reading {
-  readonly group: string;
+  readonly shard: string;
   readonly #lines: ReadonlyMap<string, readonly Line[]>;
 
   /** `text` is in the format of Prometheus. The labels of Timberline need no escapes. */
-  constructor(text: string, group = "0") {
-    this.group = group;
+  constructor(text: string, shard = "0") {
+    this.shard = shard;
     const samples = [...text.matchAll(/^timberline_node_(\w+)\{(.*\bnode="(\d+)".*)\} (\S+)$/gm)];
-    const own = samples.filter(([line]) => (/\bgroup="(\w+)"/.exec(line)?.[1] ?? "0") === group);
+    const own = samples.filter(([line]) => (/\bshard="(\w+)"/.exec(line)?.[1] ?? "0") === shard);
     const lines = own.map(
       ([, name = "", labels = "", node = "", value]): Line => ({
         name,

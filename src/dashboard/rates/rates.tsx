@@ -1,4 +1,4 @@
-import { GroupChoice, useClusterNow } from "../cluster-now.tsx";
+import { ShardChoice, useClusterNow } from "../cluster-now.tsx";
 import { historyHook, type Look, useAnswer } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { Failure } from "../widgets.tsx";
@@ -10,21 +10,21 @@ const useSamples = historyHook(withSample);
 /** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
 const everyMs = 1_000;
 
-/** The work of the cluster, as it happens. Of several groups it shows the chosen one. */
+/** The work of the cluster, as it happens. Of several shards it shows the chosen one. */
 export function Rates() {
   const { client } = useSession();
-  const { group } = useClusterNow();
+  const { shard } = useClusterNow();
   const { value: reading, error } = useAnswer(
-    async (signal) => new Reading(await client.cluster().metrics({ signal }), group),
-    group,
+    async (signal) => new Reading(await client.cluster().metrics({ signal }), shard),
+    shard,
     everyMs,
   );
-  const samples = useSamples(reading?.group === group ? reading : undefined, group);
+  const samples = useSamples(reading?.shard === shard ? reading : undefined, shard);
   return (
     <>
       <div class="row">
         <h1 class="grow">Rates</h1>
-        <GroupChoice />
+        <ShardChoice />
       </div>
       <Failure of={error} />
       <p class="soft">
@@ -34,7 +34,7 @@ export function Rates() {
       <div class="charts">
         {measures.map(({ name }, index) => (
           <Chart
-            key={`${group} ${name}`}
+            key={`${shard} ${name}`}
             name={name}
             points={samples.map(({ at, values }) => ({ at, values: values[index] ?? {} }))}
           />

@@ -100,7 +100,7 @@ export class Reclaimer {
     else this.#parts.store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
   }
 
-  /** Where a patrol goes on after an object's name. It begins again once it has passed the group's slots. */
+  /** Where a patrol goes on after an object's name. It begins again once it has passed the shard's slots. */
   #patrolAfter(last: string): string {
     const { from, until } = this.#parts.splits.slotsAt(this.#parts.raft.state.commitIndex);
     const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;

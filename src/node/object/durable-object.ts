@@ -41,7 +41,7 @@ const stoppedByLimit = new Set<string>();
 /** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 28. */
 const JURISDICTION = "jurisdiction";
 
-/** The key of the only value in the witness of a group: see decision 3. */
+/** The key of the only value in the witness of a shard: see decision 3. */
 const WITNESSED = "witnessed";
 
 export interface NodeEnv extends NodeVars {
@@ -260,7 +260,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const line = servedLine(request, answer, service);
     if (line !== null) console.log(line);
     const members = knownIndex === null ? null : this.#run(() => this.#node.membersAfter(knownIndex));
-    return encodeReply({ answer, members, arrivedAt, groups: this.#node.identity?.groups });
+    return encodeReply({ answer, members, arrivedAt, shards: this.#node.identity?.shards });
   }
 
   #prepare(sent: Identity): Response {

@@ -128,8 +128,8 @@ export class ObjectHost implements Host {
 
   updateBootstrapRecord(lastId: NodeId): void {
     const { nodes, counters, node } = this.#parts;
-    const record = { groups: node().identity?.groups ?? 1, lastId };
-    // Only the bootstrap record of a group that was split off may be new. It then starts near this node.
+    const record = { shards: node().identity?.shards ?? 1, lastId };
+    // Only the bootstrap record of a shard that was split off may be new. It then starts near this node.
     counters
       .until(askWitness(nodes, { cluster: this.#cluster(), id: 0, region: "" }, record))
       .catch(() => {});

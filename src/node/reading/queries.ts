@@ -46,7 +46,7 @@ const emptyCache = new PartCache(null);
 
 /**
  * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
- * be fetched first. `slots` and `reading` are those of the group as of `upTo`. Throws `StorageError`.
+ * be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws `StorageError`.
  */
 export function resultOf(
   query: Exclude<Query, PullQuery>,
@@ -102,11 +102,11 @@ export function evaluate(
   }
 }
 
-/** The heads of those logs that belong to the group. Until a split is cleared, the group also has rows of the other half's logs. */
+/** The heads of those logs that belong to the shard. Until a split is cleared, the shard also has rows of the other half's logs. */
 const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
   storage.heads(names, upTo).filter(({ life }) => holds(slots, life));
 
-/** As `Storage.names`, for the logs that belong to the group. */
+/** As `Storage.names`, for the logs that belong to the shard. */
 function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly string[] {
   if (isWhole(slots)) return storage.names(range);
   const own: string[] = [];
@@ -142,7 +142,7 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
   };
 }
 
-/** A log that a split has moved for good has no batches here. Its new group may have removed the volumes. */
+/** A log that a split has moved for good has no batches here. Its new shard may have removed the volumes. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const life = isWhole(slots) ? null : reading.view.lifeOf(log);
   const isMoved = life !== null && !holds(slots, life);

@@ -53,7 +53,7 @@ export class Replica {
     return isKnown ? commitIndex : null;
   }
 
-  /** The slots of the node's group, as of the last commit that the node knows. */
+  /** The slots of the node's shard, as of the last commit that the node knows. */
   get slots(): Slots {
     return this.#splits.slotsAt(this.#raft.state.commitIndex);
   }

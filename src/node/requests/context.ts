@@ -109,7 +109,7 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
 /** Requests that only the leader can serve. */
 export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kind: "leader" }>;
 
-/** Requests for a node that takes part in its group. */
+/** Requests for a node that takes part in its shard. */
 export type MemberRequest = Exclude<
   Request,
   FoundRequest | JoinRequest | SalvageRequest | SalvagePartRequest

@@ -10,7 +10,7 @@ import {
 import { batchOf } from "../../core/log/entry-codec.ts";
 import {
   ALIASES_LOG,
-  GROUPS_LOG,
+  SHARDS_LOG,
   SUBSCRIPTION_PREFIX,
   SUBSCRIPTIONS_LOG,
   systemLogs,
@@ -136,7 +136,7 @@ export class Quotas {
   /** Notes an entry for this log, from any caller. The entry is proposed, and not written yet. */
   proposed(log: string, entry: LogEntry): void {
     if (log === TENANTS_LOG) this.#stored.clear();
-    if (log === GROUPS_LOG) this.#counts.clear();
+    if (log === SHARDS_LOG) this.#counts.clear();
     const name = countedName(log, entry);
     if (this.#counts.size === 0 || systemLogs.includes(name)) return;
     for (let length = 0; length <= name.length; length += 1) {
@@ -244,7 +244,7 @@ export function usageOf(
 ): UsagePart {
   const range = { prefix, after, limit: namesMax, upTo };
   const aliases = namesInKeys(ALIASES_LOG, range, storage);
-  // The subscriptions are in the first group.
+  // The subscriptions are in the first shard.
   const subscriptions = hasSlot(slots, 0) ? namesInKeys(SUBSCRIPTIONS_LOG, range, storage) : [];
   const found = storage.holdings(range);
   // The part ends where the first of the lists is cut off.

@@ -87,7 +87,7 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
   const { query, tenant = "" } = request;
   parts.pace.charge(tenant, costMs.request);
   const index = parts.raft.state.commitIndex;
-  // The group is checked as of the same index as the rows: a split may have come while the read waited.
+  // The shard is checked as of the same index as the rows: a split may have come while the read waited.
   if (parts.splits.hasMoved(request, index)) {
     ticket.answer(failure(parts, "moved"));
     return;

@@ -204,7 +204,7 @@ export class Readers {
   /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting, splits } = this.#parts;
-    // The nodes of a new group will ask for the step `split` as soon as it is committed, and their logs are away until then.
+    // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are away until then.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#hasTails || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);

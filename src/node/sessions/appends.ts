@@ -87,7 +87,7 @@ export class AppendQueue {
   readonly #node: AskableNode;
   readonly #logs = new Map<string, Pipeline>();
   /**
-   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this group. Its later appends
+   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this shard. Its later appends
    * must not be stored then, because the client still has to send the refused one again. Checksums stand for the names, which may
    * be long: a wrong `moved` only costs a new session.
    */

@@ -17,26 +17,26 @@ export interface AskableNode {
   pause(ms: number): Promise<void>;
 }
 
-/** A node, with the slot that its group never gives away. */
-export interface GroupNode extends AskableNode {
+/** A node, with the slot that its shard never gives away. */
+export interface ShardNode extends AskableNode {
   readonly firstSlot: number;
 }
 
 /**
  * The node, as one session asks it. Each request carries the session's tenant and limits, and is about one log.
  *
- * A session remembers no range of slots, because a split can come at any time, and the leader knows of it first. If the group
- * refuses a name, a fork may still live here under that name. So the session asks again, with a slot of this group. That is safe
+ * A session remembers no range of slots, because a split can come at any time, and the leader knows of it first. If the shard
+ * refuses a name, a fork may still live here under that name. So the session asks again, with a slot of this shard. That is safe
  * only because a session never creates a log.
  */
-export function askedFor(node: GroupNode, { tenant, limits, alias }: SocketTerms): AskableNode {
+export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketTerms): AskableNode {
   const carried = { ...(tenant && { tenant }), ...(limits && { limits }) };
   const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
     const byName = await node.ask<R>({ ...request, ...carried, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
     const byLife = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
-    // Only the group of a name can say that it has no log.
+    // Only the shard of a name can say that it has no log.
     return findsNoLife(byLife) ? byName : byLife;
   };
   return { now: node.now, pause: node.pause, ask };
@@ -48,7 +48,7 @@ function isAbout(request: Request, log: string): boolean {
   return request.kind === "commands" && request.commands[0]?.name === log;
 }
 
-/** Whether the group has no log of the name, and has stored nothing. A log can expire between two commands of a request. */
+/** Whether the shard has no log of the name, and has stored nothing. A log can expire between two commands of a request. */
 function findsNoLife(answer: Answer): boolean {
   const answers = answer.kind === "outcomes" ? answer.answers : [answer];
   return (

@@ -30,7 +30,7 @@ import { costMs, type Shares } from "../../protocol/transport/pace.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
-import { type AskableNode, askedFor, type GroupNode, openTail } from "./ask.ts";
+import { type AskableNode, askedFor, openTail, type ShardNode } from "./ask.ts";
 import { type SessionTail, SessionTails, type TailHome } from "./tails.ts";
 import type { UnreadRoom } from "./unread.ts";
 
@@ -43,7 +43,7 @@ export interface Wire {
 }
 
 /** The node of a session. */
-export interface SessionNode extends GroupNode {
+export interface SessionNode extends ShardNode {
   readonly tails: FanOut;
   /** How long the last call with appends took. */
   readonly lastCall: { ms: number };

@@ -28,7 +28,7 @@ interface Wait {
 }
 
 /**
- * A node of a new group, before its birth (decision 25). It pulls the old group's committed rows up to the step `split`. Then it
+ * A node of a new shard, before its birth (decision 25). It pulls the old shard's committed rows up to the step `split`. Then it
  * is born asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
  * votes and answers nothing before. Late, lost or doubled calls can delay the birth, but don't change what is born.
  */
@@ -40,7 +40,7 @@ export class Founding {
   readonly #onBirth: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
-  /** The members of the old group, in the order in which they are asked. The first is the one that this node copies. */
+  /** The members of the old shard, in the order in which they are asked. The first is the one that this node copies. */
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
@@ -65,7 +65,7 @@ export class Founding {
     this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
   }
 
-  /** Serves a call of the old group's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
+  /** Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
   called({ members, index }: FoundRequest, timeoutMs: number, done: () => void): void {
     this.#sources = members;
     if (this.upTo >= index) done();
@@ -134,7 +134,7 @@ export class Founding {
     // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
     const consistency = this.upTo === 0 ? "linearizable" : "local";
     const request: Request = { kind: "query", query, consistency, minIndex };
-    this.#host.ask({ cluster: this.#origin.group, ...source }, request, electionTimeoutMs, (answer) => {
+    this.#host.ask({ cluster: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
       const hasMore = this.#take(answer);
       if (hasMore) this.#pull();
@@ -168,8 +168,8 @@ export class Founding {
   }
 
   /**
-   * Every node of the group is born with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
-   * the log of any sleeping group ends with an entry of its leader.
+   * Every node of the shard is born with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
+   * the log of any sleeping shard ends with an entry of its leader.
    */
   #beBorn({ entries, upTo }: Pulled, leader: NodeId): void {
     const { storage } = this.#host;

@@ -25,7 +25,7 @@ type Halves = [number, number];
 const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > shareMin * (lower + upper);
 
 /**
- * Decides at the leader when its group needs a split: load or storage is over its mark for minutes, and both halves have a good
+ * Decides at the leader when its shard needs a split: load or storage is over its mark for minutes, and both halves have a good
  * part of it. The leader counts writes, because its clock stands still while it works.
  */
 export class Growth {
@@ -64,13 +64,13 @@ export class Growth {
     return this.#weighing !== null;
   }
 
-  /** Why a group that is over a mark does not split. Null: it is not over a mark, or a split is on its way. */
+  /** Why a shard that is over a mark does not split. Null: it is not over a mark, or a split is on its way. */
   get overload(): Overload | null {
     const { role, sleepMark } = this.#parts.raft.state;
     const isHot = this.#hotWindows >= windows && sleepMark === null;
     if (role.name !== "leader" || !(isHot || this.#isLarge)) return null;
     const mark = isHot ? "load" : "storage";
-    if (!maySplit(this.#slots, this.#options.groupsMax)) return { mark, reason: "groups-max" };
+    if (!maySplit(this.#slots, this.#options.shardsMax)) return { mark, reason: "shards-max" };
     const isUneven = isHot ? this.#evenWindows === 0 : this.#unevenBytes > 0;
     return isUneven ? { mark, reason: "uneven" } : null;
   }
@@ -82,11 +82,11 @@ export class Growth {
     if (life !== null) this.#halves[this.#halfOf(life)] += count;
   }
 
-  /** Called with the chores. Returns whether the group should split now. */
+  /** Called with the chores. Returns whether the shard should split now. */
   review(): boolean {
     const { raft, splits, host } = this.#parts;
-    const { groupsMax, afterMs } = this.#options;
-    if (groupsMax === 1 || raft.state.sleepMark !== null) return false;
+    const { shardsMax, afterMs } = this.#options;
+    if (shardsMax === 1 || raft.state.sleepMark !== null) return false;
     this.#endWindow();
     const isOverMark = raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.mark / 2;
     this.#largeSince = isOverMark ? (this.#largeSince ?? host.now()) : null;
@@ -96,7 +96,7 @@ export class Growth {
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
     const restMs = coolDown * afterMs * 2 ** Math.max(0, cancelled - 1);
     const isResting = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < restMs);
-    const mayBegin = !isResting && maySplit(this.#slots, groupsMax);
+    const mayBegin = !isResting && maySplit(this.#slots, shardsMax);
     const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * weighAgainAt;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
     return mayBegin && (this.#evenWindows >= windows || (isUnweighed && this.#weigh()));

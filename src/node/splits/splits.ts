@@ -1,4 +1,4 @@
-import { ALIASES_LOG, GROUPS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
+import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../core/log/slot.ts";
 import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../core/log/splits.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -13,17 +13,17 @@ import { toLogEntry } from "../storage/row.ts";
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
 
-/** The system logs whose documents a new group inherits. */
-const inherited = [GROUPS_LOG, TENANTS_LOG, ALIASES_LOG];
+/** The system logs whose documents a new shard inherits. */
+const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG];
 
 /**
- * The splits in a node's log, and so the slots of its group at each index (decision 25). A group that was split off also has the
+ * The splits in a node's log, and so the slots of its shard at each index (decision 25). A shard that was split off also has the
  * earlier splits of its ancestors. They are kept in memory, because every request needs them.
  */
 export class Splits {
   readonly #raft: Raft;
   readonly #storage: Storage;
-  /** The slots that the group would have without any split. */
+  /** The slots that the shard would have without any split. */
   readonly #first: Slots;
   /** Null: they must be read again. */
   #known: readonly Split[] | null = null;
@@ -47,7 +47,7 @@ export class Splits {
     if (mayBeLost || append.some(hasStep) || snapshot?.rows.some(hasStep)) this.#known = null;
   }
 
-  /** The slots of the group after the entry at `index`. */
+  /** The slots of the shard after the entry at `index`. */
   slotsAt(index: Index): Slots {
     let slots = this.#first;
     for (const { at, steps } of this.all)
@@ -55,7 +55,7 @@ export class Splits {
     return slots;
   }
 
-  /** Whether the group's slots may differ between two indexes. */
+  /** Whether the shard's slots may differ between two indexes. */
   changeIn(after: Index, upTo: Index): boolean {
     return this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
@@ -74,27 +74,27 @@ export class Splits {
     return this.all.flatMap(({ at, regions, steps }) => (steps.split <= committedTo ? { at, regions } : []));
   }
 
-  /** The group's own split that is neither released nor cancelled as of `index`. There is at most one. */
+  /** The shard's own split that is neither released nor cancelled as of `index`. There is at most one. */
   openAt(index: Index): Split | null {
     const isOpen = ({ at, steps }: Split): boolean =>
       at > this.#first.from && steps.planned <= index && Math.min(steps.released, steps.cancelled) > index;
     return this.all.findLast(isOpen) ?? null;
   }
 
-  /** The split after which this group still holds logs of the other group, and may delete them. */
+  /** The split after which this shard still holds logs of the other shard, and may delete them. */
   get uncleared(): Split | null {
     const isDue = ({ at, steps }: Split): boolean =>
       steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
     return this.all.find(isDue) ?? null;
   }
 
-  /** Whether a request names a slot that the group does not have as of `index`. */
+  /** Whether a request names a slot that the shard does not have as of `index`. */
   hasMoved(request: Request, index: Index): boolean {
     const slots = this.slotsAt(index);
     return !isWhole(slots) && isForeign(request, slots);
   }
 
-  /** The next committed rows for a node of a new group, up to the step `split` at most. */
+  /** The next committed rows for a node of a new shard, up to the step `split` at most. */
   pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
     const split = this.openAt(upTo);
     const nothing = { kind: "pulled", entries: [], upTo: after, leader: null } as const;
@@ -116,7 +116,7 @@ export class Splits {
   }
 
   /**
-   * Which rows a new group with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
+   * Which rows a new shard with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
    * life is a fork in the other half, and only the states show that.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
@@ -124,7 +124,7 @@ export class Splits {
     const known = new Map<LogId, boolean>();
     const moves = (log: LogId): boolean => {
       const life = view.lifeOf(log);
-      // A row too many does no harm: the new group clears it.
+      // A row too many does no harm: the new shard clears it.
       if (life === null) return true;
       return systemLogs.includes(life.name)
         ? inherited.includes(life.name)
@@ -149,7 +149,7 @@ function slotsIn(request: Request): readonly number[] {
   const slotOfLog = (name: string) => (systemLogs.includes(name) ? [] : (request.slot ?? slotOf(name)));
   if (request.kind === "query") return "name" in request.query ? [slotOfLog(request.query.name)].flat() : [];
   if (request.kind !== "command" && request.kind !== "commands") return [];
-  // An alias belongs to the group of the name that it is for.
+  // An alias belongs to the shard of the name that it is for.
   return (request.kind === "command" ? [request.command] : request.commands).flatMap((command) =>
     command.kind === "document" && command.name === ALIASES_LOG
       ? slotOf(command.key)

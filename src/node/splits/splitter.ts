@@ -1,7 +1,7 @@
 import { decide } from "../../core/log/decide.ts";
 import { deletion } from "../../core/log/decision.ts";
-import { GROUPS_LOG } from "../../core/log/limits.ts";
-import { clusterNameOf, groupNameAt, groupsMax, holds, maySplit, middleOf } from "../../core/log/slot.ts";
+import { SHARDS_LOG } from "../../core/log/limits.ts";
+import { clusterNameOf, holds, maySplit, middleOf, shardNameAt, shardsMax } from "../../core/log/slot.ts";
 import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../core/log/splits.ts";
 import { createCommand } from "../../core/log/state.ts";
 import type { Command, LogEntry } from "../../core/log/types.ts";
@@ -23,7 +23,7 @@ interface SplitterParts extends NodeParts {
   readonly propose: (entry: LogEntry) => boolean;
 }
 
-/** What the leader knows of a node of the new group. Times are on the clock of consensus. */
+/** What the leader knows of a node of the new shard. Times are on the clock of consensus. */
 interface Contact {
   readonly id: NodeId;
   isCalling: boolean;
@@ -43,8 +43,8 @@ function unknownContact(id: NodeId, now: number): Contact {
 const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.state !== "pulling";
 
 /**
- * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new group, and at last deletes the logs
- * of the other group. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
+ * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at last deletes the logs
+ * of the other shard. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
  */
 export class Splitter {
   readonly #parts: SplitterParts;
@@ -52,7 +52,7 @@ export class Splitter {
   /** The term, the split and the step that the fields below are for. */
   #task = "";
   #contacts: readonly Contact[] = [];
-  /** The members that the new group has added since its birth, as far as answers have named them. */
+  /** The members that the new shard has added since its birth, as far as answers have named them. */
   #added: Contact[] = [];
   #beganAt = 0;
   /** The last name that the clearing has looked at, and the entry that its next step waits for. */
@@ -64,7 +64,7 @@ export class Splitter {
     this.#options = options;
   }
 
-  /** Whether a split is under way, so that the group must stay awake. */
+  /** Whether a split is under way, so that the shard must stay awake. */
   get isBusy(): boolean {
     return this.#open !== null || this.#parts.splits.uncleared !== null;
   }
@@ -87,25 +87,25 @@ export class Splitter {
     return this.#parts.splits.openAt(this.#parts.raft.state.lastIndex);
   }
 
-  /** Lets a leader that is awake plan a split. Returns the first slot of the new group, or why nothing was planned. */
+  /** Lets a leader that is awake plan a split. Returns the first slot of the new shard, or why nothing was planned. */
   plan(): number | SplitRefusal | "not-leader" {
     const { raft, splits } = this.#parts;
     const { role, lastIndex, configuration } = raft.state;
     if (role.name !== "leader") return "not-leader";
     if (this.isBusy) return "split-under-way";
     const slots = splits.slotsAt(lastIndex);
-    if (!maySplit(slots, groupsMax)) return "too-many-groups";
+    if (!maySplit(slots, shardsMax)) return "too-many-shards";
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
     // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
-    if (at >= slots.until) return "too-many-groups";
+    if (at >= slots.until) return "too-many-shards";
     const { voters } = configuration;
     const regions = voters.map((id) => configuration.regions[id] ?? "");
     const isTaken =
-      this.#carryOut(createCommand(GROUPS_LOG)) &&
+      this.#carryOut(createCommand(SHARDS_LOG)) &&
       this.#write(at, "planned", encodePlan({ regions, voters }));
     return isTaken ? at : "not-leader";
   }
@@ -126,7 +126,7 @@ export class Splitter {
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#parts;
     const { role, sleepMark, commitIndex } = raft.state;
-    // A group that was born asleep has logs to clear. Its alarm wakes it for that.
+    // A shard that was born asleep has logs to clear. Its alarm wakes it for that.
     if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
     if (sleepMark !== null) return;
@@ -172,12 +172,12 @@ export class Splitter {
     if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
     // A faulty member is replaced only after the split, and it may never hold the plan.
     if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
-    // A salvage finds the new group through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
+    // A salvage finds the new shard through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
     // An entry of this term has replaced any such step.
     const needed = Math.max(split.steps.planned, termStart);
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
     if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
-    // A node that has all rows gets no more while the group is idle, but it is not stuck.
+    // A node that has all rows gets no more while the shard is idle, but it is not stuck.
     const times = isKnown
       ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
@@ -190,13 +190,13 @@ export class Splitter {
     return this.#parts.now() - readyAt < this.#options.electionTimeoutMs;
   }
 
-  /** Whether a node needs no more rows: it is born, or its group has replaced it. */
+  /** Whether a node needs no more rows: it is born, or its shard has replaced it. */
   #isFounded({ id, answer }: Contact): boolean {
     const isReplaced = this.#members.some((members) => !members.includes(id));
     return isReplaced || answer?.state === "born";
   }
 
-  /** The members of the new group: one list for each node whose last answer has named them. */
+  /** The members of the new shard: one list for each node whose last answer has named them. */
   get #members(): readonly (readonly NodeId[])[] {
     return [...this.#contacts, ...this.#added].flatMap(({ answer }) =>
       answer?.members ? [answer.members] : [],
@@ -230,7 +230,7 @@ export class Splitter {
           contact.answer?.state === "born" &&
           this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
         )
-          // The new group must replace a node that will never be born. If that is its first leader, nothing else wakes it.
+          // The new shard must replace a node that will never be born. If that is its first leader, nothing else wakes it.
           host.ask(
             { cluster, id, region },
             { kind: "read-index" },
@@ -248,22 +248,22 @@ export class Splitter {
 
   #callFor(split: Split, id: NodeId): FoundRequest {
     const { at, regions, steps } = split;
-    const { cluster: group, groups } = this.#parts.identity;
+    const { cluster: shard, shards } = this.#parts.identity;
     const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
-    const own = bootstrapIdentity(groupNameAt(clusterNameOf(group), at), id, regions);
+    const own = bootstrapIdentity(shardNameAt(clusterNameOf(shard), at), id, regions);
     const isSplit = steps.split !== NEVER;
     // No checksum shows that a member has lost a row. So no follower is copied twice.
     const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
     const members = votersIn(configuration).toSorted(
       (a, b) => Number(b.id === source) - Number(a.id === source),
     );
-    const origin = { group, index: steps.planned, members };
-    const identity = { ...own, ...(groups !== undefined && { groups }), origin };
+    const origin = { shard, index: steps.planned, members };
+    const identity = { ...own, ...(shards !== undefined && { shards }), origin };
     return { kind: "found", identity, members, index: isSplit ? steps.split : commitIndex, isSplit };
   }
 
   /**
-   * Deletes some logs of the other group. Compaction then removes their rows. The row of each deletion stays, and leads requests for
+   * Deletes some logs of the other shard. Compaction then removes their rows. The row of each deletion stays, and leads requests for
    * its name to the log's slot.
    */
   #clear({ at }: Split): void {
@@ -283,7 +283,7 @@ export class Splitter {
 
   #write(at: number, step: Step, value = encodeStep()): boolean {
     const key = stepKey(at, step);
-    return this.#carryOut({ kind: "document", name: GROUPS_LOG, key, value, expectedVersion: 0 });
+    return this.#carryOut({ kind: "document", name: SHARDS_LOG, key, value, expectedVersion: 0 });
   }
 
   /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */

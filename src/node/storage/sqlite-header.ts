@@ -110,7 +110,7 @@ export function insertRow(sql: Sql, columns: Columns, data: Uint8Array): void {
 
 /**
  * A text as SQLite gives it back. A NUL or half of a surrogate pair may change on the way. Every member would then take the row for
- * damaged, so one odd name could stop a group.
+ * damaged, so one odd name could stop a shard.
  */
 const asStored = (sql: Sql, text: string): SqlValue =>
   /^[ -~]*$/.test(text) ? text : firstValue(sql, "SELECT ?", text);

@@ -1,4 +1,4 @@
-import { GROUPS_LOG } from "../../core/log/limits.ts";
+import { SHARDS_LOG } from "../../core/log/limits.ts";
 import { STEP_PREFIX } from "../../core/log/splits.ts";
 import type { Document } from "../../core/log/view.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
@@ -124,12 +124,12 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /**
-   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another group
+   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another shard
    * for its own, and remove their volumes. So the steps together have a checksum too.
    */
   steps(): readonly Document[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
-    const log = this.view(upTo).life(GROUPS_LOG)?.id;
+    const log = this.view(upTo).life(SHARDS_LOG)?.id;
     const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
     const steps = log === undefined ? [] : this.documents({ ...range, log });
     if (sumOf(steps) === readNode(this.sql).step_sum) return steps;

@@ -29,8 +29,8 @@ export class Notifier {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;
-  /** Only the first group has the subscriptions. In a later one, their log shows that the cluster has had some. */
-  readonly #isFirstGroup: boolean;
+  /** Only the first shard has the subscriptions. In a later one, their log shows that the cluster has had some. */
+  readonly #isFirstShard: boolean;
   /** The last entry that the dispatcher has heard of. Null: this node has told the dispatcher nothing in this term. */
   #heard: Index | null = null;
   /** The term in which this node leads; 0: it does not lead. */
@@ -50,7 +50,7 @@ export class Notifier {
     this.#raft = raft;
     this.#host = host;
     this.#answered = () => enter(() => {});
-    this.#isFirstGroup = splits.slotsAt(raft.state.lastIndex).from === 0;
+    this.#isFirstShard = splits.slotsAt(raft.state.lastIndex).from === 0;
     if (notes.isHeard !== true) return;
     const { currentTerm, commitIndex } = raft.state;
     this.#begin(currentTerm, commitIndex);
@@ -78,9 +78,9 @@ export class Notifier {
     if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
   }
 
-  /** The log of the subscriptions was created at `index`. A later group then looks again whether it is watched. */
+  /** The log of the subscriptions was created at `index`. A later shard then looks again whether it is watched. */
   marked(index: Index): void {
-    if (!this.#isFirstGroup) this.#begin(this.#term, index);
+    if (!this.#isFirstShard) this.#begin(this.#term, index);
   }
 
   /** Called in each cycle. */
@@ -121,7 +121,7 @@ export class Notifier {
     let removed = 0;
     const isThere =
       life !== null &&
-      (!this.#isFirstGroup ||
+      (!this.#isFirstShard ||
         storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }).length > 0);
     if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
     const isFinal = commitIndex >= this.#lookIndex;

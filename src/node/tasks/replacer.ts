@@ -31,7 +31,7 @@ export class Replacer {
     this.#parts = parts;
   }
 
-  /** Called at each alarm, and once more before the group sleeps. A faulty member keeps its group awake. */
+  /** Called at each alarm, and once more before the shard sleeps. A faulty member keeps its shard awake. */
   review(): void {
     const { role, sleepMark, configuration, configurationIndex, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader" || sleepMark !== null || configurationIndex > commitIndex) return;
@@ -92,7 +92,7 @@ export class Replacer {
         this.#join(this.#identityOf(at + 1, region), () => true);
   }
 
-  /** The identity of another node of this group, with the configuration in force. */
+  /** The identity of another node of this shard, with the configuration in force. */
   #identityOf(id: NodeId, region: string): Identity {
     const { configuration, configurationIndex } = this.#parts.raft.state;
     const { origin: _, ...own } = this.#parts.identity;

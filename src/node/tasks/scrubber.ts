@@ -1,7 +1,7 @@
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeParts } from "../host.ts";
 
-/** The rows of one check in a quiet group, and in the busiest. */
+/** The rows of one check in a quiet shard, and in the busiest. */
 const rowsMin = 16;
 const rowsMax = 1_024;
 /** The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a thousandth of one written. */

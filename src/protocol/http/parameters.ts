@@ -78,15 +78,15 @@ export const clusterName = z
   .regex(clusterNamePattern, clusterNameRule)
   .openapi({ description: "The cluster's name.", example: "main" });
 
-/** The id of a group: see `groupIdAt`. */
-export const groupId = z
+/** The id of a shard: see `shardIdAt`. */
+export const shardId = z
   .string()
-  .regex(/^(0|[0-9a-f]{0,3}[1-9a-f])$/, "must be the id of a group, such as 0, 8 or c");
+  .regex(/^(0|[0-9a-f]{0,3}[1-9a-f])$/, "must be the id of a shard, such as 0, 8 or c");
 
-/** The group of a request about nodes. */
-export const groupQuery = {
-  group: groupId.default("0").openapi({
-    description: "Only for a cluster with several groups: the group's id. The first group is `0`.",
+/** The shard of a request about nodes. */
+export const shardQuery = {
+  shard: shardId.default("0").openapi({
+    description: "Only for a cluster with several shards: the shard's id. The first shard is `0`.",
     example: "8",
   }),
 };

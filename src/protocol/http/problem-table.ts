@@ -80,15 +80,15 @@ export const logProblems = {
   },
   "name-taken": {
     status: 409,
-    title: "The name belongs to another group",
+    title: "The name belongs to another shard",
     description:
-      "Only in a cluster with several groups. A fork lives in the group of its source, and a name stays in the group of its first log, even after a deletion. A fork that was refused can also have used the name. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
+      "Only in a cluster with several shards. A fork lives in the shard of its source, and a name stays in the shard of its first log, even after a deletion. A fork that was refused can also have used the name. Choose a name that was never used, or the name of the source with `~` and an ending. Nothing was written.",
   },
   moved: {
     status: 421,
-    title: "The log is in another group",
+    title: "The log is in another shard",
     description:
-      "Only in a cluster with several groups. A session reaches the logs of one group. Open another session, and name this log in `?log=`. Nothing was written.",
+      "Only in a cluster with several shards. A session reaches the logs of one shard. Open another session, and name this log in `?log=`. Nothing was written.",
   },
   "log-gone": {
     status: 410,
@@ -152,11 +152,11 @@ export const clusterProblems = {
     description:
       "The variable `CLUSTER` names it, and only an earlier cluster can be purged. To erase this one, give `CLUSTER` another name and deploy first. Nothing happened.",
   },
-  "group-not-found": {
+  "shard-not-found": {
     status: 404,
-    title: "There is no such group",
+    title: "There is no such shard",
     description:
-      "The status of the cluster lists its groups. A cluster with one group has only the group `0`.",
+      "The status of the cluster lists its shards. A cluster with one shard has only the shard `0`.",
   },
   "node-not-found": {
     status: 404,
@@ -166,9 +166,9 @@ export const clusterProblems = {
   },
   "split-refused": {
     status: 409,
-    title: "The group can't do this now",
+    title: "The shard can't do this now",
     description:
-      "A group makes one split at a time, needs all of its members for it, and can't get smaller than a sixteenth of the cluster. `detail` says what is in the way, and the status shows a split that is under way. Nothing was changed.",
+      "A shard makes one split at a time, needs all of its members for it, and can't get smaller than a sixteenth of the cluster. `detail` says what is in the way, and the status shows a split that is under way. Nothing was changed.",
   },
   "members-change-under-way": {
     status: 409,
@@ -206,7 +206,7 @@ export const clusterProblems = {
     status: 503,
     title: "Not all nodes of the cluster could be reached",
     description:
-      "So some nodes were not set up or erased, or some groups lack a tenant's new limits. Send the same request again until it succeeds: it continues where this one stopped.",
+      "So some nodes were not set up or erased, or some shards lack a tenant's new limits. Send the same request again until it succeeds: it continues where this one stopped.",
     retryAfterS: 1,
   },
   "node-lost": {

@@ -6,7 +6,7 @@ export function routingPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
 }
 
-/** A cluster's name has no `~` and no `/`, so it is never the name of a group or a node of another cluster. */
+/** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
 

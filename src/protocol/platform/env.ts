@@ -12,8 +12,8 @@ export interface Env extends AdmittingVars {
   readonly REGIONS?: string;
   /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */
   readonly JURISDICTION?: string;
-  /** How many Raft groups share the logs. It counts only at the bootstrap. */
-  readonly GROUPS?: string;
+  /** How many shards share the logs. It counts only at the bootstrap. */
+  readonly SHARDS?: string;
   readonly ELECTION_TIMEOUT_MS?: string;
   /** See `isDistant`. */
   readonly DISTANT?: string;

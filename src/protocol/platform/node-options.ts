@@ -1,4 +1,4 @@
-import { groupsMax } from "../../core/log/slot.ts";
+import { shardsMax } from "../../core/log/slot.ts";
 import type { ArchiveRule } from "../../core/log/types.ts";
 import type { Options } from "../../core/raft/types.ts";
 import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
@@ -32,7 +32,7 @@ type Knob = (typeof testKnobs)[number];
 
 /** The variables of the Worker that make the options of a node. */
 export type NodeVars = {
-  readonly [Name in keyof typeof defaults | "REGIONS" | "GROUPS" | "LOCAL" | "DISTANT" | Knob]?: string;
+  readonly [Name in keyof typeof defaults | "REGIONS" | "SHARDS" | "LOCAL" | "DISTANT" | Knob]?: string;
 };
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
@@ -116,7 +116,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_VOLUME_BYTES", 8_388_608)),
     split: {
       // The copy of a split can use up a free account's storage, and its rows for the day.
-      groupsMax: isPaid ? groupsMax : 1,
+      shardsMax: isPaid ? shardsMax : 1,
       writesPerSecond: constant("SPLIT_WRITES_PER_SECOND", 300),
       afterMs: constant("SPLIT_AFTER_MS", 180_000),
     },
@@ -124,8 +124,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
 }
 
 /** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
-function freeShare({ REGIONS = "", GROUPS }: NodeVars): number {
-  const nodes = (listOf(REGIONS).length || 3) * Math.max(1, Number(GROUPS) || 1);
+function freeShare({ REGIONS = "", SHARDS }: NodeVars): number {
+  const nodes = (listOf(REGIONS).length || 3) * Math.max(1, Number(SHARDS) || 1);
   return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
 }
 
@@ -197,10 +197,10 @@ export interface WriterOptions {
   readonly coolDownMs: number;
 }
 
-/** When a group splits by itself. */
+/** When a shard splits by itself. */
 export interface SplitOptions {
-  /** A group does not split by itself if the cluster could then have more groups than this. 1: it never does. */
-  readonly groupsMax: number;
+  /** A shard does not split by itself if the cluster could then have more shards than this. 1: it never does. */
+  readonly shardsMax: number;
   /** The mark of load. */
   readonly writesPerSecond: number;
   /** How long load or storage must be over its mark, ms. A split that makes no progress for this long is cancelled. */

@@ -62,7 +62,7 @@ export const serverMessage = z
 
     message(
       "SessionTailOver",
-      "The tail is over: all of a closed log was sent, the log is deleted, this node can't read the next records, or a split has moved the log to another group.",
+      "The tail is over: all of a closed log was sent, the log is deleted, this node can't read the next records, or a split has moved the log to another shard.",
       { kind: z.enum(["closed", "deleted", "unreadable", "moved"]), tail: tailId, next },
     ),
 

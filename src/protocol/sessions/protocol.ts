@@ -59,7 +59,7 @@ export interface SocketTerms extends Omit<Carried, "slot"> {
   readonly face: Face;
   /** The name of the cluster, as problems have it. */
   readonly cluster: string;
-  /** Only for a session that an alias has led to its group: the name that the client chose, and the alias's slot. */
+  /** Only for a session that an alias has led to its shard: the name that the client chose, and the alias's slot. */
   readonly alias?: { readonly log: string; readonly slot: number };
   /** The path that leads to the API, for the types of problems. */
   readonly prefix?: string;
@@ -120,7 +120,7 @@ export type TailEnd =
   /** All records of a closed log were sent. */
   | { readonly kind: "closed" }
   | { readonly kind: "deleted" }
-  /** A split has moved the log to another group. */
+  /** A split has moved the log to another shard. */
   | { readonly kind: "moved" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }

@@ -18,14 +18,14 @@ export interface StreamEnds {
 /** The bounds of streams, by path. Streams that do not exist are left out. */
 export type EndsByPath = ReadonlyMap<string, StreamEnds>;
 
-/** What a look has missed, because a group did not answer. */
+/** What a look has missed, because a shard did not answer. */
 export interface Gap {
-  /** The streams that were not found, and may be in that group. They count as unchanged, never as deleted. */
+  /** The streams that were not found, and may be in that shard. They count as unchanged, never as deleted. */
   readonly paths: ReadonlySet<string>;
   readonly problem: Problem;
 }
 
-/** The state of a subscription's streams, at one moment for each group. */
+/** The state of a subscription's streams, at one moment for each shard. */
 export interface Look {
   /** The ends of its links and of `found`. */
   readonly ends: EndsByPath;
@@ -35,7 +35,7 @@ export interface Look {
   readonly isWhole: boolean;
   /** How many links the subscription may have. */
   readonly linksMax: number;
-  /** Undefined: all groups that were asked have answered. */
+  /** Undefined: all shards that were asked have answered. */
   readonly gap?: Gap | undefined;
 }
 

@@ -68,10 +68,10 @@ export function stubOf(
 
 /**
  * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
- * even if their clusters have the same name. All groups of a cluster have the same prefix, so that a split moves no object.
+ * even if their clusters have the same name. All shards of a cluster have the same prefix, so that a split moves no object.
  */
-export function archivePrefix(nodes: DurableObjectNamespace, group: string): string {
-  const cluster = clusterNameOf(group);
+export function archivePrefix(nodes: DurableObjectNamespace, shard: string): string {
+  const cluster = clusterNameOf(shard);
   return `${cluster}-${nodes.idFromName(`${cluster}/archive`)}/`;
 }
 
@@ -164,11 +164,11 @@ export async function startNode(nodes: DurableObjectNamespace, address: NodeAddr
   return control(nodes, address, paths.start);
 }
 
-/** What the witness of a group remembers (decision 3). */
+/** What the witness of a shard remembers (decision 3). */
 export interface Witnessed {
-  /** How many groups the cluster had at its bootstrap. */
-  readonly groups: number;
-  /** The highest number of a node that was set up for the group. It never goes back. */
+  /** How many shards the cluster had at its bootstrap. */
+  readonly shards: number;
+  /** The highest number of a node that was set up for the shard. It never goes back. */
   readonly lastId: number;
 }
 

@@ -41,9 +41,9 @@ export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
 }
 
 /** A reply as the body of an answer. */
-export function encodeReply({ answer, members, arrivedAt, groups }: DatedReply): Uint8Array {
+export function encodeReply({ answer, members, arrivedAt, shards }: DatedReply): Uint8Array {
   const fields = [narrowed(answer), members, arrivedAt];
-  return pack(groups === undefined ? fields : [...fields, groups]);
+  return pack(shards === undefined ? fields : [...fields, shards]);
 }
 
 /**
@@ -66,12 +66,12 @@ function within({ from, next }: Page, batch: StoredBatch): StoredBatch {
 
 /** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
-  const [answer, members, arrivedAt, groups] = unpack(body);
+  const [answer, members, arrivedAt, shards] = unpack(body);
   return {
     answer: answerTo(request, toAnswer(withField<Answer>(answer, "kind"))),
     members: members === null ? null : withField<Members>(members, "configurationIndex"),
     arrivedAt: toNatural(arrivedAt),
-    ...(groups !== undefined && { groups: toNatural(groups) }),
+    ...(shards !== undefined && { shards: toNatural(shards) }),
   };
 }
 

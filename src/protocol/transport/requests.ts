@@ -57,7 +57,7 @@ export interface Carried {
   readonly limits?: Limits;
   /**
    * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A request that can't
-   * create a log may name any slot of a group, to look for its log there.
+   * create a log may name any slot of a shard, to look for its log there.
    */
   readonly slot?: number;
   /** The members that have left the sender without an answer. */
@@ -111,26 +111,26 @@ export interface MembersRequest {
   readonly change: MembersChange;
 }
 
-/** Asks the leader to plan a split of its group, or to cancel the split at a slot. */
+/** Asks the leader to plan a split of its shard, or to cancel the split at a slot. */
 export interface SplitRequest {
   readonly kind: "split";
-  /** The first slot of the new group, to cancel its split. Absent: plan a split. */
+  /** The first slot of the new shard, to cancel its split. Absent: plan a split. */
   readonly cancel?: number;
 }
 
-/** The leader of a group that splits calls a node of the new group. The node answers once it has the rows up to `index`. */
+/** The leader of a shard that splits calls a node of the new shard. The node answers once it has the rows up to `index`. */
 export interface FoundRequest {
   readonly kind: "found";
   /** A node without an identity takes this one, but only before the step `split`. */
   readonly identity: Identity;
   readonly isSplit: boolean;
-  /** The old group's present members, and one of its committed entries. */
+  /** The old shard's present members, and one of its committed entries. */
   readonly members: Origin["members"];
   readonly index: Index;
 }
 
 /**
- * A leader prepares and starts a node, before it adds that node to its group. An empty node first answers with a `nonce` of its
+ * A leader prepares and starts a node, before it adds that node to its shard. An empty node first answers with a `nonce` of its
  * instance, and the leader asks again with it. So a late call can't set up a member again that has voted and lost its storage.
  */
 export interface JoinRequest {
@@ -228,7 +228,7 @@ export interface RowsQuery {
   readonly countMax: number;
 }
 
-/** The rows after an index that the new group of the split at a slot needs. */
+/** The rows after an index that the new shard of the split at a slot needs. */
 export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly kind: "pull";
   readonly at: number;
@@ -307,8 +307,8 @@ export type SplitAnswer =
 
 export type SplitRefusal =
   | "split-under-way"
-  /** The group has so few slots that the cluster could get more than 16 groups. */
-  | "too-many-groups"
+  /** The shard has so few slots that the cluster could get more than 16 shards. */
+  | "too-many-shards"
   /** The members are changing. */
   | "change-under-way"
   /** A member has been silent for long. A split needs all members. */
@@ -316,7 +316,7 @@ export type SplitRefusal =
   /** There is no split at that slot that can still be cancelled. */
   | "no-such-split";
 
-/** How far a node of a new group is. */
+/** How far a node of a new shard is. */
 export interface FoundAnswer {
   readonly kind: "found";
   /** `given-up`: it will never be born, because its split is over. `absent`: it has lost its storage. */
@@ -388,7 +388,7 @@ export interface NoLog {
   readonly kind: "log-not-found" | "log-gone";
 }
 
-/** The name has an alias, or a log that a split has moved: the group that has `slot` knows more. */
+/** The name has an alias, or a log that a split has moved: the shard that has `slot` knows more. */
 export interface Moved {
   readonly kind: "moved";
   readonly slot: number;
@@ -470,14 +470,14 @@ export interface Rows {
   readonly upTo: Index;
   /** Some records are in the archive, and so in no row. */
   readonly isArchived: boolean;
-  /** The slots of the group as of the answer's index. Rows of logs with other slots are left over from a split. */
+  /** The slots of the shard as of the answer's index. Rows of logs with other slots are left over from a split. */
   readonly slots: Slots;
 }
 
-/** The next rows for a node of a new group. */
+/** The next rows for a node of a new shard. */
 export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly kind: "pulled";
-  /** The first leader of the new group, if the last row is the step `split`; else null. */
+  /** The first leader of the new shard, if the last row is the step `split`; else null. */
   readonly leader: NodeId | null;
   /** The split is cancelled or released. Or the node begins too late to be born. */
   readonly isOver: boolean;
@@ -556,7 +556,7 @@ export const failureReasons = [
   "outcome-unknown",
   /** The node is not a member, so it can't become the leader. */
   "no-such-peer",
-  /** The log has a slot of another group. */
+  /** The log has a slot of another shard. */
   "moved",
   /** This node belongs to no cluster. */
   "no-such-cluster",
@@ -568,6 +568,6 @@ export type FailureReason = (typeof failureReasons)[number];
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
-  /** How many groups the node's cluster had at its bootstrap. Absent: one, or the node belongs to no cluster. */
-  readonly groups?: number | undefined;
+  /** How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no cluster. */
+  readonly shards?: number | undefined;
 }

@@ -34,15 +34,15 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly cuts?: readonly Cut[];
-  /** The first slots of all groups that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
+  /** The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
   readonly plannedSlots?: readonly number[];
-  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new group's node will never be born. */
+  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's node will never be born. */
   readonly isRemoved?: true;
   /** What the node has found wrong with its storage. It takes no part any more. */
   readonly damage?: string;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
-  /** Only a leader reports it. Absent: the group is over no mark, or will split. */
+  /** Only a leader reports it. Absent: the shard is over no mark, or will split. */
   readonly overload?: Overload;
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
@@ -51,21 +51,21 @@ export interface Status {
 /** A split that is under way. */
 export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
   /**
-   * `copying`: the new group's nodes copy rows, and the old group serves all logs. `founding`: the logs have moved, and not all new
-   * nodes have started. `clearing`: the group deletes its copies of the other group's logs.
+   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `founding`: the logs have moved, and not all new
+   * nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.
    */
   readonly step: "copying" | "founding" | "clearing";
   /** When the last step was written, ms since the epoch. */
   readonly since: number;
-  /** The nodes of the new group that the leader waits for. */
+  /** The nodes of the new shard that the leader waits for. */
   readonly waitsFor: readonly NodeId[];
 }
 
-/** Why a group does not split by itself, although its load or its storage is over the mark. */
+/** Why a shard does not split by itself, although its load or its storage is over the mark. */
 export interface Overload {
   readonly mark: "load" | "storage";
-  /** `uneven`: one half of the slots has most of it, as with one busy log. `groups-max`: the group is as small as it may get. */
-  readonly reason: "uneven" | "groups-max";
+  /** `uneven`: one half of the slots has most of it, as with one busy log. `shards-max`: the shard is as small as it may get. */
+  readonly reason: "uneven" | "shards-max";
 }
 
 /** A member as its leader sees it. A node that is just leaving is also reported. */

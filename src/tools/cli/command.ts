@@ -4,7 +4,7 @@ import type { Region } from "../../client/cluster-status.ts";
 import { parseDuration } from "../../client/options.ts";
 import type { Start } from "../../client/reading.ts";
 import { elsewhere, places } from "../../client/wording/settings.ts";
-import { groupCounts } from "../../core/log/slot.ts";
+import { shardCounts } from "../../core/log/slot.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { Failure } from "./failure.ts";
 
@@ -24,7 +24,7 @@ type Values<Takes extends Inputs, All = { [Key in keyof Takes]: ReturnType<Takes
   readonly [Key in keyof All as undefined extends All[Key] ? never : Key]: All[Key];
 } & { readonly [Key in keyof All]?: NonNullable<All[Key]> };
 
-/** Defines a command. Its name is its key in a `group`. */
+/** Defines a command. Its name is its key in a `commandSet`. */
 export function command<Takes extends Inputs>(spec: {
   readonly about: string;
   readonly alias?: string;
@@ -52,7 +52,7 @@ export function command<Takes extends Inputs>(spec: {
 }
 
 /** Defines a command that has other commands below it, in the order of the help. The command `usual` runs if none is named. */
-export function group(
+export function commandSet(
   about: string,
   commands: Readonly<Record<string, Definition>>,
   usual?: string,
@@ -113,20 +113,20 @@ export const log = argument("<log>", "the name of the log");
 /** The option of a command that destroys something. */
 export const yes = option("-y, --yes", "do not ask");
 
-/** The option of a command about the nodes of one group. */
-export const groupOption = option("--group <ID>", "one of the cluster's groups, if it has several", groupId);
+/** The option of a command about the nodes of one shard. */
+export const shardOption = option("--shard <ID>", "one of the cluster's shards, if it has several", shardId);
 
-/** Reads the id of a group. */
-export function groupId(text: string): string {
+/** Reads the id of a shard. */
+export function shardId(text: string): string {
   if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
-  throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline groups` shows it.");
+  throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline shards` shows it.");
 }
 
-/** Reads a number of groups. */
-export function groupCount(text: string): (typeof groupCounts)[number] {
-  const groups = groupCounts.find((count) => String(count) === text);
-  if (groups !== undefined) return groups;
-  throw new InvalidArgumentError(`It is one of ${groupCounts.join(", ")}.`);
+/** Reads a number of shards. */
+export function shardCount(text: string): (typeof shardCounts)[number] {
+  const shards = shardCounts.find((count) => String(count) === text);
+  if (shards !== undefined) return shards;
+  throw new InvalidArgumentError(`It is one of ${shardCounts.join(", ")}.`);
 }
 
 /** Options of every command. */

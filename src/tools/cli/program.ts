@@ -8,11 +8,11 @@ import { bench, rehearse } from "./commands/bench.ts";
 import { consumers } from "./commands/consumers.ts";
 import { context } from "./commands/context.ts";
 import { dev, init } from "./commands/dev.ts";
-import { groups } from "./commands/groups.ts";
 import { logs } from "./commands/logs.ts";
 import { members, transfer } from "./commands/members.ts";
 import { purge } from "./commands/purge.ts";
 import { read, tail } from "./commands/read.ts";
+import { shards } from "./commands/shards.ts";
 import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
 import { subscriptions } from "./commands/subscriptions.ts";
@@ -36,7 +36,7 @@ const sections = {
   "Operate:": {
     status,
     doctor,
-    groups,
+    shards,
     members,
     transfer,
     backup,

@@ -47,7 +47,7 @@ interface LockedOptions extends Omit<ClusterOptions, "data"> {
  * does not start.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
-  const data = lockDataDirectory(resolve(options.data), options.nodes, groupsAsked(options.vars));
+  const data = lockDataDirectory(resolve(options.data), options.nodes, shardsAsked(options.vars));
   try {
     const started = await startLocked(options, data);
     return { ...started, stop: () => started.stop().finally(data.unlock) };
@@ -57,9 +57,9 @@ export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   }
 }
 
-/** The number of groups that the variable `GROUPS` asks for, if it is set. */
-export const groupsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
-  Number(vars?.GROUPS) || undefined;
+/** The number of shards that the variable `SHARDS` asks for, if it is set. */
+export const shardsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
+  Number(vars?.SHARDS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
 export async function withCluster(
@@ -98,24 +98,24 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
 }
 
 /** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
-function variables(options: LockedOptions, { path, groups }: DataDirectory) {
+function variables(options: LockedOptions, { path, shards }: DataDirectory) {
   const vars = {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),
-    GROUPS: String(groups),
+    SHARDS: String(shards),
     ...(options.vars?.DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the dispatcher share one thread here.
     TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
     LOCAL: "on",
     PLAN: "paid",
     PUBLIC_LOGS: "on",
-    STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * groups)),
+    STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * shards)),
     ...options.vars,
   };
   optionsFrom(vars);
   return vars;
 }
 
-/** Bootstraps the cluster, unless it exists and a leader serves in each group. */
+/** Bootstraps the cluster, unless it exists and a leader serves in each shard. */
 async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
   const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
   let deadline = AbortSignal.timeout(patienceMs);
@@ -136,7 +136,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
 }
 
 /**
- * Lists a log, which bootstraps the groups that do not exist yet. Returns whether that worked. It fails while a group has no leader.
+ * Lists a log, which bootstraps the shards that do not exist yet. Returns whether that worked. It fails while a shard has no leader.
  */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
   const { status, text } = await attempt(

@@ -6,8 +6,8 @@ import type { DatabaseSync } from "node:sqlite";
 interface Manifest {
   /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
-  /** The number of groups at the bootstrap. Splits don't change it. */
-  readonly groups: number;
+  /** The number of shards at the bootstrap. Splits don't change it. */
+  readonly shards: number;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;
   /** Where that process serves the cluster; null: it does not serve now. */
@@ -19,10 +19,10 @@ export interface DataDirectory {
   readonly path: string;
   /** Whether it holds no cluster yet. */
   readonly isNew: boolean;
-  /** The nodes of each group. */
+  /** The nodes of each shard. */
   readonly nodes: number;
-  readonly groups: number;
-  /** Notes that its cluster serves at this address. From then on, its numbers of nodes and groups are fixed. */
+  readonly shards: number;
+  /** Notes that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed. */
   keep(url: string): void;
   unlock(): void;
 }
@@ -30,9 +30,9 @@ export interface DataDirectory {
 /**
  * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the lock, or if the
  * directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3 for a new directory.
- * `wantedGroups` counts only for a new directory.
+ * `wantedShards` counts only for a new directory.
  */
-export function lockDataDirectory(directory: string, wanted: number | null, wantedGroups = 1): DataDirectory {
+export function lockDataDirectory(directory: string, wanted: number | null, wantedShards = 1): DataDirectory {
   makeDirectory(directory);
   // The directory will hold records and the admin token. If it has other files, git must go on seeing them.
   if (readdirSync(directory).length === 0) writeFileSync(join(directory, ".gitignore"), "*\n");
@@ -52,16 +52,16 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
         `start it with --nodes ${nodesBefore}, or use another --data directory`,
     );
   }
-  const groups = manifest === null || nodesBefore === null ? wantedGroups : manifest.groups;
+  const shards = manifest === null || nodesBefore === null ? wantedShards : manifest.shards;
   let kept = nodesBefore;
   const note = (url: string | null): void =>
-    replaceJson(file, { nodes: kept, groups, pid: process.pid, url } satisfies Manifest);
+    replaceJson(file, { nodes: kept, shards, pid: process.pid, url } satisfies Manifest);
   note(null);
   return {
     path: directory,
     isNew: nodesBefore === null,
     nodes,
-    groups,
+    shards,
     keep(url) {
       kept = nodes;
       note(url);

@@ -66,7 +66,7 @@ export interface Leadership {
   readonly term: number;
 }
 
-/** Waits for a leader, and returns it. `query` may choose a group. Throws if that takes too long. */
+/** Waits for a leader, and returns it. `query` may choose a shard. Throws if that takes too long. */
 export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
   const deadline = performance.now() + LEADER_PATIENCE_MS;
   while (performance.now() < deadline) {

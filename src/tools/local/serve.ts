@@ -6,7 +6,7 @@ import getPort from "get-port";
 import { count } from "../../client/wording/text.ts";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
 import { distancePath } from "../distance/protocol.ts";
-import { groupsAsked, startLocked } from "./cluster.ts";
+import { shardsAsked, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
 import { bearer, currentLeader, untilServed } from "./requests.ts";
 
@@ -32,16 +32,16 @@ interface ServeOptions {
 export async function serve(options: ServeOptions): Promise<void> {
   const signal = interruption();
   const path = resolve(options.data);
-  const groups = groupsAsked(options.vars);
+  const shards = shardsAsked(options.vars);
   // This comes first: if the cluster already runs, the error must say that, and not complain about the port.
-  const data = lockDataDirectory(path, options.nodes, groups);
+  const data = lockDataDirectory(path, options.nodes, shards);
   try {
-    if (groups !== undefined && groups !== data.groups)
+    if (shards !== undefined && shards !== data.shards)
       throw new Error(
-        `${path} holds a cluster that began with ${count(data.groups, "group")}, not ${groups}: start it with --groups ${data.groups}, or use another --data directory`,
+        `${path} holds a cluster that began with ${count(data.shards, "shard")}, not ${shards}: start it with --shards ${data.shards}, or use another --data directory`,
       );
     const port = await choosePort(options.port);
-    const each = data.groups === 1 ? "" : `${data.groups} groups of `;
+    const each = data.shards === 1 ? "" : `${data.shards} shards of `;
     const which = data.isNew ? `a new cluster of ${each}${data.nodes} nodes` : "the cluster";
     console.log(`Starting ${which} in ${options.data}`);
     const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
@@ -113,11 +113,11 @@ async function choosePort(wanted: number | null): Promise<number> {
 async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
   const status = new URL("/v1/cluster", url);
-  const { groups } = await untilServed<{ groups?: readonly unknown[] }>(status, { headers: bearer(token) });
+  const { shards } = await untilServed<{ shards?: readonly unknown[] }>(status, { headers: bearer(token) });
   const led =
-    groups === undefined
+    shards === undefined
       ? `led by node ${leader} in term ${term}`
-      : `with a leader in each of ${groups.length} groups`;
+      : `with a leader in each of ${shards.length} shards`;
   const lines = [
     ...(isTarget(url) ? [] : [`export TIMBERLINE_URL=${url}`]),
     ...(token === undefined ? [] : ["export TIMBERLINE_TOKEN=…   # the admin token"]),

@@ -6,7 +6,7 @@ export const variableNames: readonly string[] = [
   "CLUSTER",
   "REGIONS",
   "JURISDICTION",
-  "GROUPS",
+  "SHARDS",
   "ELECTION_TIMEOUT_MS",
   "LEADER_REGIONS",
   "FOLLOW_WRITERS",

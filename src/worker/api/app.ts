@@ -54,8 +54,8 @@ const modules = [
     changeMembers: `post ${cluster}/members`,
   }),
   routesIn(() => import("./cluster/splits.ts"), "cluster", {
-    splitGroup: `post ${cluster}/groups/{group}/splits`,
-    cancelSplit: `delete ${cluster}/groups/{group}/splits/{into}`,
+    splitShard: `post ${cluster}/shards/{shard}/splits`,
+    cancelSplit: `delete ${cluster}/shards/{shard}/splits/{into}`,
   }),
   routesIn(() => import("./cluster/tenants.ts"), "cluster", {
     listTenants: `get ${cluster}/tenants`,

@@ -39,14 +39,14 @@ export function upgradeRequired(detail: string): Problem {
 }
 
 /**
- * A WebSocket to the nearest node of the visit's group that accepts it. Throws the problems `no-leader`, `account-limit` and
+ * A WebSocket to the nearest node of the visit's shard that accepts it. Throws the problems `no-leader`, `account-limit` and
  * `too-many-requests`.
  */
 export async function openSocket(
-  { api, call, cluster: group }: Visit,
+  { api, call, cluster: shard }: Visit,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
 ): Promise<Response> {
-  const cluster = clusterNameOf(group.name);
+  const cluster = clusterNameOf(shard.name);
   const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
   const { router, world } = api;
   const calls = new HedgedCalls<Response | null>();
@@ -67,8 +67,8 @@ export async function openSocket(
     isOpen ||= response?.status === 101;
     return response;
   };
-  router.probe(call, group);
-  const hosts = [...router.hosts(call, group)];
+  router.probe(call, shard);
+  const hosts = [...router.hosts(call, shard)];
   for (;;) {
     const leftMs = call.deadline - world.now();
     const node = leftMs > 0 ? hosts.shift() : undefined;

@@ -129,7 +129,7 @@ export async function readWish(
   const options = { ...wish, ...newest, timeout_ms: timeoutMs, onlyPublic };
   const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
-  const life = `${reader.group.name} ${page.log} ${page.state.changedAt.life}`;
+  const life = `${reader.shard.name} ${page.log} ${page.state.changedAt.life}`;
   return { page, index, life };
 }
 

@@ -30,7 +30,7 @@ export interface Bell {
   close(): void;
 }
 
-/** Opens a bell in the visit's group. Null: there is none now. */
+/** Opens a bell in the visit's shard. Null: there is none now. */
 export type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
 
 /**
@@ -49,7 +49,7 @@ export class PageReader {
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
   #seenIndex: number;
-  #group: Cluster;
+  #shard: Cluster;
   /** The node of the last page. */
   #node: NodeId | undefined;
   readonly #openBell: OpenBell;
@@ -66,12 +66,12 @@ export class PageReader {
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
-    this.#group = at.cluster;
+    this.#shard = at.cluster;
   }
 
-  /** The group of the last page. A socket must open there: the page's index and its id of the log mean nothing in other groups. */
-  get group(): Cluster {
-    return this.#group;
+  /** The shard of the last page. A socket must open there: the page's index and its id of the log mean nothing in other shards. */
+  get shard(): Cluster {
+    return this.#shard;
   }
 
   /**
@@ -112,7 +112,7 @@ export class PageReader {
     assertWithin(from, first.page, this.#log);
     await renew(this.#visit(call), this.#log, first.page.state, true);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
-    // The deadline ends the wait also if it goes on in another node or group. Otherwise the log could expire meanwhile.
+    // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire meanwhile.
     const ms = waitWithin(first.page.state, waitMs);
     const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
@@ -131,7 +131,7 @@ export class PageReader {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
       if (isNews(soon)) return soon;
-      const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#group };
+      const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#shard };
       this.#bell = await this.#openBell(at, this.#log, empty);
     }
     const rung = this.#bell?.rung;
@@ -140,10 +140,10 @@ export class PageReader {
     this.close();
     if (rung?.reason === "moved" || rung?.reason === "silent") {
       // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new bell.
-      const { name } = this.#group;
+      const { name } = this.#shard;
       const there = await inNode(0);
       if (isNews(there)) return there;
-      if (this.#group.name !== name || rung.reason === "silent")
+      if (this.#shard.name !== name || rung.reason === "silent")
         return this.#wait(call, there, endsAt - world.now());
     }
     // The node that answers may hear of the news later than the node that rang the bell.
@@ -162,16 +162,16 @@ export class PageReader {
     consistency: Consistency["consistency"],
   ): Promise<FoundPage> {
     const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null, onlyPublic } = this.#options;
-    const { world, groups } = this.#at.api;
+    const { world, shards } = this.#at.api;
     const minIndex = toIndex(this.#seenIndex);
     const range = { from, until, recordsMax, bytesMax };
     const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
-    const answer = await groups.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
+    const answer = await shards.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });
     this.#seenIndex = answer.index;
-    this.#group = answer.group;
+    this.#shard = answer.shard;
     this.#node = answer.node;
     const [page, index] = [found(answer, this.#log), answer.index];
     // A node of an older version ignores `onlyPublic`.

@@ -74,7 +74,7 @@ export const appendToStream = route({
     if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
     const { call, cluster } = await visit();
-    const outcome = await api.groups.command(call, cluster, command);
+    const outcome = await api.shards.command(call, cluster, command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.
     if ("reason" in result && result.reason !== "batch-trimmed")

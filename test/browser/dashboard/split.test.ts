@@ -10,22 +10,22 @@ const local = useCluster({
 });
 const browser = useChromium();
 
-const setNewNode = (fault: string) => fetch(`${local.url}/faults/3/${fault}?group=8`, { method: "POST" });
+const setNewNode = (fault: string) => fetch(`${local.url}/faults/3/${fault}?shard=8`, { method: "POST" });
 
-test("a group is split after a warning, and the page shows how far that is", async () => {
+test("a shard is split after a warning, and the page shows how far that is", async () => {
   const opened = await openView(browser, local.url, "cluster");
   const { page } = opened;
   await setNewNode("down");
   const button = page.getByRole("button", { name: "Split" });
   await button.click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByText("Groups never join again").waitFor();
+  await dialog.getByText("Shards never join again").waitFor();
   await dialog.getByRole("button", { name: "Split" }).click();
   await dialog.waitFor({ state: "detached" });
-  await page.getByText(/step 1 of 3: .* It waits for node 3 \(\w+\) of group 8\./).waitFor();
+  await page.getByText(/step 1 of 3: .* It waits for node 3 \(\w+\) of shard 8\./).waitFor();
   expect(await button.isDisabled()).toBe(true);
   await setNewNode("none");
-  await page.getByRole("heading", { name: "2 groups" }).waitFor();
+  await page.getByRole("heading", { name: "2 shards" }).waitFor();
   await page.getByText(/step \d of 3/).waitFor({ state: "detached" });
   await expectInSight(page);
   await expectSound(opened);

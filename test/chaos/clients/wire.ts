@@ -42,5 +42,5 @@ export class Wire extends Socket {
   }
 }
 
-/** The path of a session with the group of this log. */
+/** The path of a session with the shard of this log. */
 export const sessionPath = (log: string): string => `/v1/sessions?log=${encodeURIComponent(log)}`;

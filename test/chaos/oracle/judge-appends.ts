@@ -53,7 +53,7 @@ function judgeOutcome({ attempts, isDoomed }: Append, start: number | null): rea
   return isRefused && start !== null ? [`was refused or never sent, and is at ${start}`] : [];
 }
 
-/** Refusals that any append may get while nodes fail or groups split. */
+/** Refusals that any append may get while nodes fail or shards split. */
 const always = ["no-leader", "too-many-requests", "storage-full", LEFT_SESSION];
 /** Refusals of a producer's later batches, after one was refused. */
 const ofProducers = ["producer-sequence-gap"];

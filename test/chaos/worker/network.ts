@@ -1,8 +1,8 @@
 /** The Worker's place in the network; the nodes have their numbers. */
 export const WORKER = 0;
 
-/** The place of all nodes outside the group whose links are cut. */
-export const OTHER_GROUPS = -1;
+/** The place of all nodes outside the shard whose links are cut. */
+export const OTHER_SHARDS = -1;
 
 /** A one-way link. */
 export interface Way {
@@ -19,8 +19,8 @@ export const bothWays = (one: number, other: number): readonly Way[] => [
 export interface Network {
   /** Nothing arrives on them. */
   readonly cuts: readonly Way[];
-  /** The id of the group whose links are cut; by default the first. */
-  readonly group?: string;
+  /** The id of the shard whose links are cut; by default the first. */
+  readonly shard?: string;
   /** Probability, for each call, that it is late, and that it is sent twice. A tenth as often it is lost. */
   readonly trouble: number;
   /** Calls to the archive fail, but half of them take effect. */

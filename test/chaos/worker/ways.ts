@@ -1,11 +1,11 @@
-import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
+import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import { pathOf, paths } from "../../../src/protocol/transport/calls.ts";
-import { type Network, OTHER_GROUPS, type Troubles } from "./network.ts";
+import { type Network, OTHER_SHARDS, type Troubles } from "./network.ts";
 
-/** One end of a call. The group of a Worker is null. */
+/** One end of a call. The shard of a Worker is null. */
 interface End {
   readonly place: number;
-  readonly group: string | null;
+  readonly shard: string | null;
 }
 
 const calm: Network = { cuts: [], trouble: 0 };
@@ -30,11 +30,11 @@ export function setNetwork(next: Network): Troubles {
 export function reachedFrom(
   place: number,
   nodes: DurableObjectNamespace,
-  group: string | null = null,
+  shard: string | null = null,
 ): DurableObjectNamespace {
   const get: DurableObjectNamespace["get"] = (id, options) => {
     const stub = nodes.get(id, options);
-    const [here, there] = [{ place, group }, nodeNamed(id.name)];
+    const [here, there] = [{ place, shard }, nodeNamed(id.name)];
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
       await pass(here, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
@@ -65,8 +65,8 @@ export function reachedBucket(bucket: R2Bucket): R2Bucket {
 
 /** The node whose object has this name, such as `main~8/2`. */
 function nodeNamed(name = ""): End {
-  const [group = "", node] = name.split("/");
-  return { place: Number(node), group };
+  const [shard = "", node] = name.split("/");
+  return { place: Number(node), shard };
 }
 
 /** The nodes, as a node's object reaches them. */
@@ -78,7 +78,7 @@ export function reachedFromObject(
   let here: End | undefined;
   const get: DurableObjectNamespace["get"] = (id, options) => {
     here ??= nodeNamed(nameOf(state));
-    return reachedFrom(here.place, nodes, here.group).get(id, options);
+    return reachedFrom(here.place, nodes, here.shard).get(id, options);
   };
   return { get, idFromName: (name: string) => nodes.idFromName(name) } as DurableObjectNamespace;
 }
@@ -90,9 +90,9 @@ function nameOf({ id, storage }: DurableObjectState): string {
 }
 
 /** The place of an end, as the cuts name it. */
-function placeOf({ place, group }: End): number {
-  const isOutside = group !== null && group !== groupNameAt("main", firstSlotOf(`~${network.group ?? "0"}`));
-  return isOutside ? OTHER_GROUPS : place;
+function placeOf({ place, shard }: End): number {
+  const isOutside = shard !== null && shard !== shardNameAt("main", firstSlotOf(`~${network.shard ?? "0"}`));
+  return isOutside ? OTHER_SHARDS : place;
 }
 
 /** Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice. */

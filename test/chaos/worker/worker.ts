@@ -1,4 +1,4 @@
-import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
+import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
@@ -40,11 +40,11 @@ export class TimberlineDispatcher extends Dispatcher {
   }
 }
 
-/** The object that a query names: a node of a group of `main`, or the dispatcher. */
+/** The object that a query names: a node of a shard of `main`, or the dispatcher. */
 function objectAt(query: URLSearchParams, { NODES, DISPATCHERS }: Env): DurableObjectStub {
-  const group = groupNameAt("main", firstSlotOf(`~${query.get("group") ?? "0"}`));
+  const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
   const place = Number(query.get("place"));
-  return place === WORKER ? DISPATCHERS.getByName("main") : NODES.getByName(`${group}/${place}`);
+  return place === WORKER ? DISPATCHERS.getByName("main") : NODES.getByName(`${shard}/${place}`);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
@@ -58,7 +58,7 @@ function placed(request: Request, env: Env & { readonly DISTANT?: string }): Req
 
 /**
  * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
- * `place=N` for node N, and `group`. They also reach a node that is not born yet, or is cut off.
+ * `place=N` for node N, and `shard`. They also reach a node that is not born yet, or is cut off.
  *
  * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database. Place 0 is the object that delivers.
  * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.

@@ -16,8 +16,8 @@ const tokenS = 600;
  * original, with all records that were acknowledged before the backup began.
  */
 export async function backUp(scene: Scene): Promise<void> {
-  const { archives, isClosed, groups } = scene.cluster;
-  const copy = new ChaosCluster({ archives, isClosed, groups });
+  const { archives, isClosed, shards } = scene.cluster;
+  const copy = new ChaosCluster({ archives, isClosed, shards });
   const file = join(copy.directory, "copy.backup");
   const acknowledged = scene.appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null);
   try {

@@ -19,7 +19,7 @@ const vars = {
 /** Old records leave the nodes soon, in small objects. */
 const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_VOLUME_BYTES: "50000" };
 
-/** A group of a cluster with `splits` splits by itself after this long under load, ms. */
+/** A shard of a cluster with `splits` splits by itself after this long under load, ms. */
 export const SPLIT_AFTER_MS = 2_400;
 
 const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SECOND: "8" };
@@ -30,9 +30,9 @@ export class ChaosCluster extends LocalCluster {
   readonly archives: boolean;
   /** Whether it refuses requests without a token. */
   readonly isClosed: boolean;
-  /** How many Raft groups it begins with. */
-  readonly groups: number;
-  /** Whether its groups split. Then it serves only one seed. */
+  /** How many shards it begins with. */
+  readonly shards: number;
+  /** Whether its shards split. Then it serves only one seed. */
   readonly splits: boolean;
   readonly #vars: Record<string, string>;
   #onLog: (message: string) => void = () => undefined;
@@ -42,7 +42,7 @@ export class ChaosCluster extends LocalCluster {
     entryPoint = chaosWorker,
     archives = false,
     isClosed = false,
-    groups = 1,
+    shards = 1,
     splits = false,
     ownVars = {},
   } = {}) {
@@ -52,7 +52,7 @@ export class ChaosCluster extends LocalCluster {
       ...(archives && archiveVars),
       ...(splits && splitVars),
       ...closedVars,
-      GROUPS: String(groups),
+      SHARDS: String(shards),
       ...ownVars,
     };
     if (isClosed) useTokens();
@@ -60,7 +60,7 @@ export class ChaosCluster extends LocalCluster {
     this.#vars = all;
     this.archives = archives;
     this.isClosed = isClosed;
-    this.groups = groups;
+    this.shards = shards;
     this.splits = splits;
   }
 

@@ -2,29 +2,29 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { Identity } from "../../../src/core/raft/configuration.ts";
-import { groupName } from "./groups.ts";
+import { shardName } from "./shards.ts";
 
 /** How long to wait for a database that a starting node has locked, ms. */
 const lockedMs = 10_000;
 
-/** Runs `use` on the database of each node that this group ever had, and closes it. Null: of all groups. */
+/** Runs `use` on the database of each node that this shard ever had, and closes it. Null: of all shards. */
 export function useDatabases<T>(
   directory: string,
-  group: string | null,
-  use: (database: DatabaseSync, node: number, group: string) => T,
+  shard: string | null,
+  use: (database: DatabaseSync, node: number, shard: string) => T,
 ): readonly T[] {
   const files = globSync(join(directory, "data/do/timberline-TimberlineNode/*.sqlite"));
   const ofNodes = files.filter((file) => !file.endsWith("metadata.sqlite"));
   return ofNodes.flatMap((file) => {
     const database = new DatabaseSync(file, { timeout: lockedMs, readOnly: true });
     try {
-      // A split may be cancelled before a node of the new group has its tables.
+      // A split may be cancelled before a node of the new shard has its tables.
       if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node'").get() === undefined) return [];
       const node = database.prepare("SELECT identity FROM node").get();
       // Its database was deleted.
       if (node === undefined) return [];
       const { id, cluster } = JSON.parse(String(node.identity)) as Identity;
-      return group === null || cluster === groupName(group) ? [use(database, id, cluster)] : [];
+      return shard === null || cluster === shardName(shard) ? [use(database, id, cluster)] : [];
     } finally {
       database.close();
     }

@@ -1,5 +1,4 @@
 import { Random } from "../../simulation/world/random.ts";
-import { groupIds, groupOfLog } from "./groups.ts";
 import type {
   ConsumerPlan,
   FaultKind,
@@ -14,6 +13,7 @@ import type {
   WriterForm,
   WriterPlan,
 } from "./plan.ts";
+import { shardIds, shardOfLog } from "./shards.ts";
 
 const nodes = 3;
 const kinds: readonly LogKind[] = ["text", "json", "plain"];
@@ -95,13 +95,13 @@ export function withHangs(plan: Plan, batches: number): Plan {
   return { ...plan, faults: inOrder([...plan.faults, ...added]) };
 }
 
-/** The plan for a cluster with several groups. Each fault strikes one of them, most often a group with a log of the writers. */
-export function withGroups(plan: Plan, count: number): Plan {
+/** The plan for a cluster with several shards. Each fault strikes one of them, most often a shard with a log of the writers. */
+export function withShards(plan: Plan, count: number): Plan {
   const random = new Random(plan.seed + count);
-  const busy = plan.logs.map(({ name }) => groupOfLog(name, count));
+  const busy = plan.logs.map(({ name }) => shardOfLog(name, count));
   const faults = plan.faults.map((fault) => ({
     ...fault,
-    group: random.pick(random.chance(0.6) ? busy : groupIds(count)),
+    shard: random.pick(random.chance(0.6) ? busy : shardIds(count)),
   }));
   return { ...plan, faults };
 }

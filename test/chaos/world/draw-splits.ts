@@ -1,11 +1,11 @@
 import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
 import { Random } from "../../simulation/world/random.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
-import { nameAfter } from "./groups.ts";
 import type { FaultKind, FaultPlan, LogPlan, Plan, SplitPlan } from "./plan.ts";
+import { nameAfter } from "./shards.ts";
 
-/** Faults that need the id of the new group, so they come after a split by hand has begun. */
-const ofNewGroup: readonly FaultKind[] = [
+/** Faults that need the id of the new shard, so they come after a split by hand has begun. */
+const ofNewShard: readonly FaultKind[] = [
   "crash new nodes",
   "crash new nodes",
   "erase a new node",
@@ -13,7 +13,7 @@ const ofNewGroup: readonly FaultKind[] = [
 ];
 
 /** Faults that may come before or after the beginning of any split. */
-const ofOldGroup: readonly FaultKind[] = [
+const ofOldShard: readonly FaultKind[] = [
   "crash leader",
   "crash leader",
   "crash two",
@@ -25,8 +25,8 @@ const ofOldGroup: readonly FaultKind[] = [
   "damage a row",
   "cut off a node",
   "cut off from peers",
-  "cut the groups apart",
-  "cut the groups apart",
+  "cut the shards apart",
+  "cut the shards apart",
   "rough network",
   "late alarms",
   "two lives",
@@ -42,14 +42,14 @@ const startMs = 1_000;
 const thinkMsMax = 100;
 /** The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load would come. */
 const keeperThinkMsMax = 300;
-/** The lease of a wake includes a look at all groups. They share one thread, so on a busy machine a short lease would always be over. */
+/** The lease of a wake includes a look at all shards. They share one thread, so on a busy machine a short lease would always be over. */
 const leaseFactor = 4;
 
 /**
- * The plan for a cluster whose groups split. It has two to four splits, each beside a fault of its own.
- * Most faults strike a group with a log of the writers. In half of the seeds the first split is by load.
+ * The plan for a cluster whose shards split. It has two to four splits, each beside a fault of its own.
+ * Most faults strike a shard with a log of the writers. In half of the seeds the first split is by load.
  */
-export function withSplits(plan: Plan, batches: number, { groups, archives }: ChaosCluster): Plan {
+export function withSplits(plan: Plan, batches: number, { shards, archives }: ChaosCluster): Plan {
   const random = new Random(plan.seed ^ 0x5_9117);
   const busy = plan.logs.map(({ name }) => slotOf(name));
   const drawSlot = (): number => (random.chance(0.8) ? random.pick(busy) : random.below(SLOTS));
@@ -57,8 +57,8 @@ export function withSplits(plan: Plan, batches: number, { groups, archives }: Ch
   const added = Array.from({ length: count }, (_, nth): FaultPlan => {
     const by = nth === 0 && random.chance(0.5) ? "load" : "hand";
     const kind = random.pick<FaultKind>([
-      ...ofOldGroup,
-      ...(by === "hand" ? ofNewGroup : []),
+      ...ofOldShard,
+      ...(by === "hand" ? ofNewShard : []),
       ...(archives ? (["lose the archive"] as const) : []),
     ]);
     const at = Math.floor((batches * (nth + 0.5)) / (count + 0.5));
@@ -71,8 +71,8 @@ export function withSplits(plan: Plan, batches: number, { groups, archives }: Ch
     };
   });
   const drawn = plan.faults.map((fault) => ({ ...fault, slot: drawSlot() }));
-  // A split by load needs writes in both halves of the first group.
-  const loaded = [0, (0.75 * SLOTS) / groups].map(
+  // A split by load needs writes in both halves of the first shard.
+  const loaded = [0, (0.75 * SLOTS) / shards].map(
     (slot): LogPlan => ({ name: nameAfter(slot, `seed${plan.seed}/load`), kind: "text", closes: false }),
   );
   return {
@@ -87,6 +87,6 @@ export function withSplits(plan: Plan, batches: number, { groups, archives }: Ch
 
 function drawSplit(random: Random, by: SplitPlan["by"], kind: FaultKind): SplitPlan {
   if (kind === "back up") return { by, leadMs: -random.below(startMs) };
-  const earliestMs = ofNewGroup.includes(kind) ? 0 : -splitMs / 4;
+  const earliestMs = ofNewShard.includes(kind) ? 0 : -splitMs / 4;
   return { by, leadMs: earliestMs + random.below(splitMs) };
 }

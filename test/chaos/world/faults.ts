@@ -3,14 +3,14 @@ import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader } from "../../../src/tools/local/requests.ts";
 import type { Conditions } from "../../../src/tools/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
-import { bothWays, type Network, OTHER_GROUPS, type Troubles, WORKER } from "../worker/network.ts";
+import { bothWays, type Network, OTHER_SHARDS, type Troubles, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
 import { backUp } from "./backup.ts";
 import { fillStorage } from "./fill-storage.ts";
-import { groupName, groupQuery, groupWith } from "./groups.ts";
 import { damageRow, loseStorage } from "./healing.ts";
 import type { FaultPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { shardName, shardQuery, shardWith } from "./shards.ts";
 import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 
@@ -33,72 +33,72 @@ export async function runFaults(scene: Scene): Promise<void> {
   for (const [nth, fault] of faults.entries()) {
     if (!(await until(() => scene.settled >= fault.at || scene.over.aborted, PATIENCE_MS))) return;
     if (scene.over.aborted) return;
-    const group = fault.slot === undefined ? null : await groupWith(scene.cluster.url, fault.slot);
+    const shard = fault.slot === undefined ? null : await shardWith(scene.cluster.url, fault.slot);
     const release = (): void => holdFrom(nth + 1);
-    const act = (into?: string) => strike(scene, { ...fault, ...(group && { group: group.id }) }, into);
-    await (group && fault.split ? besideSplit(scene, group, fault.split, release, act) : act());
+    const act = (into?: string) => strike(scene, { ...fault, ...(shard && { shard: shard.id }) }, into);
+    await (shard && fault.split ? besideSplit(scene, shard, fault.split, release, act) : act());
   }
 }
 
-/** Lets a fault strike now. `into` is the id of the group that is being split off, if that is known. */
+/** Lets a fault strike now. `into` is the id of the shard that is being split off, if that is known. */
 export function strike(scene: Scene, fault: Omit<FaultPlan, "at">, into?: string): Promise<void> {
   scene.say(
-    () => `*** ${fault.kind} (${fault.place}) in group ${fault.group ?? 0} after ${scene.settled} batches`,
+    () => `*** ${fault.kind} (${fault.place}) in shard ${fault.shard ?? 0} after ${scene.settled} batches`,
   );
   scene.marks.count(fault.kind);
-  if (fault.group !== undefined) scene.marks.count(`fault in group ${fault.group}`);
+  if (fault.shard !== undefined) scene.marks.count(`fault in shard ${fault.shard}`);
   scene.struckMs.push(scene.now());
   return cause(scene, fault, into);
 }
 
 async function cause(
   scene: Scene,
-  { kind, place, group = "0" }: Omit<FaultPlan, "at">,
+  { kind, place, shard = "0" }: Omit<FaultPlan, "at">,
   into?: string,
 ): Promise<void> {
-  const { members } = await statusIn(scene, group);
-  const leader = async () => (await currentLeader(scene.cluster.url, {}, groupQuery(group))).leader;
-  const cut = (cuts: Network["cuts"]) => disturb(scene, { group, cuts, trouble: 0 });
+  const { members } = await statusIn(scene, shard);
+  const leader = async () => (await currentLeader(scene.cluster.url, {}, shardQuery(shard))).leader;
+  const cut = (cuts: Network["cuts"]) => disturb(scene, { shard, cuts, trouble: 0 });
   const nodes = members.map(({ id }) => id);
   const node = nodes[place % nodes.length] ?? 0;
   const others = nodes.filter((one) => one !== node);
   switch (kind) {
     case "crash leader":
-      return crash(scene, group, [await leader()]);
+      return crash(scene, shard, [await leader()]);
     case "crash follower":
-      return crash(scene, group, [(await leader()) === node ? (others[0] ?? 0) : node]);
+      return crash(scene, shard, [(await leader()) === node ? (others[0] ?? 0) : node]);
     case "crash two":
-      return crash(scene, group, others);
+      return crash(scene, shard, others);
     case "crash all":
-      return crash(scene, group, nodes);
+      return crash(scene, shard, nodes);
     case "crash dispatcher":
       for (let life = 0; life < dispatchersLost; life += 1)
         await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
       return;
     case "move leadership":
-      await ask(scene, "POST", `/v1/cluster/leader${groupQuery(group)}`, { node });
+      await ask(scene, "POST", `/v1/cluster/leader${shardQuery(shard)}`, { node });
       return;
     case "cut all lines":
       return scene.cutLines();
     case "sleep":
-      return whileAsleep(scene, group, async () => undefined);
+      return whileAsleep(scene, shard, async () => undefined);
     case "crash asleep":
-      return whileAsleep(scene, group, () => crash(scene, group, nodes));
+      return whileAsleep(scene, shard, () => crash(scene, shard, nodes));
     case "kill process":
       await scene.cluster.kill();
       return scene.cluster.start();
     case "lose storage":
-      await loseStorage(scene, group, place);
+      await loseStorage(scene, shard, place);
       return;
     case "damage a row":
-      await damageRow(scene, group, place);
+      await damageRow(scene, shard, place);
       return;
     case "replace a member":
-      return replace(scene, group, node);
+      return replace(scene, shard, node);
     case "fill the storage":
       return fillStorage(scene);
     case "cut off a node":
-      return cut([WORKER, OTHER_GROUPS, ...others].flatMap((other) => bothWays(node, other)));
+      return cut([WORKER, OTHER_SHARDS, ...others].flatMap((other) => bothWays(node, other)));
     case "cut off from peers":
       return cut(others.flatMap((other) => bothWays(node, other)));
     case "cut one way":
@@ -114,7 +114,7 @@ async function cause(
     case "retried calls":
       return impose(scene, { dropShare: 0.2 });
     case "two lives":
-      return move(scene, group, nodes);
+      return move(scene, shard, nodes);
     case "shift the clock":
       return disturb(scene, { cuts: [], trouble: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
     case "lose the archive":
@@ -122,48 +122,48 @@ async function cause(
     case "crash new nodes":
       return into === undefined ? undefined : crashNew(scene, into, place);
     case "erase a new node":
-      if (into !== undefined) await ask(scene, "POST", `/chaos/abort?erase&place=${place + 1}&group=${into}`);
+      if (into !== undefined) await ask(scene, "POST", `/chaos/abort?erase&place=${place + 1}&shard=${into}`);
       return;
-    case "cut the groups apart":
-      return cut(nodes.flatMap((one) => bothWays(one, OTHER_GROUPS)));
+    case "cut the shards apart":
+      return cut(nodes.flatMap((one) => bothWays(one, OTHER_SHARDS)));
     case "cancel the split":
-      if (into !== undefined) await ask(scene, "DELETE", `/v1/cluster/groups/${group}/splits/${into}`);
+      if (into !== undefined) await ask(scene, "DELETE", `/v1/cluster/shards/${shard}/splits/${into}`);
       return;
     case "back up":
       return backUp(scene);
   }
 }
 
-/** Crashes one, two or all nodes of a new group. The API may not know that group yet. */
-async function crashNew(scene: Scene, group: string, place: number): Promise<void> {
+/** Crashes one, two or all nodes of a new shard. The API may not know that shard yet. */
+async function crashNew(scene: Scene, shard: string, place: number): Promise<void> {
   const nodes = [1, 2, 3].slice(place);
-  await Promise.all(nodes.map((node) => ask(scene, "POST", `/chaos/abort?place=${node}&group=${group}`)));
+  await Promise.all(nodes.map((node) => ask(scene, "POST", `/chaos/abort?place=${node}&shard=${shard}`)));
 }
 
-const statusIn = ({ cluster }: Scene, group: string) => statusOf(cluster.url, groupQuery(group));
+const statusIn = ({ cluster }: Scene, shard: string) => statusOf(cluster.url, shardQuery(shard));
 
-/** Lets a group fall asleep, but does not insist if something keeps it awake. */
-async function whileAsleep(scene: Scene, group: string, act: () => Promise<void>): Promise<void> {
+/** Lets a shard fall asleep, but does not insist if something keeps it awake. */
+async function whileAsleep(scene: Scene, shard: string, act: () => Promise<void>): Promise<void> {
   scene.isLull = true;
-  const isAsleep = async () => (await statusIn(scene, group)).asleep;
+  const isAsleep = async () => (await statusIn(scene, shard)).asleep;
   if (await until(isAsleep, asleepMs)) scene.marks.count("cluster asleep");
   await act();
   scene.isLull = false;
 }
 
-async function crash(scene: Scene, group: string, those: readonly number[]): Promise<void> {
+async function crash(scene: Scene, shard: string, those: readonly number[]): Promise<void> {
   await Promise.all(
-    those.map((node) => ask(scene, "POST", `/v1/local/nodes/${node}/abort${groupQuery(group)}`)),
+    those.map((node) => ask(scene, "POST", `/v1/local/nodes/${node}/abort${shardQuery(shard)}`)),
   );
 }
 
 /** Replaces a node by a new one in the same region, and waits until the change is complete. */
-async function replace(scene: Scene, group: string, node: number): Promise<void> {
-  const { configuration, members } = await statusIn(scene, group);
+async function replace(scene: Scene, shard: string, node: number): Promise<void> {
+  const { configuration, members } = await statusIn(scene, shard);
   const region = members.find(({ id }) => id === node)?.region;
   const change = { add: [{ region }], remove: [node], expected_index: configuration.index };
-  await ask(scene, "POST", `/v1/cluster/members${groupQuery(group)}`, change);
-  const isComplete = async () => (await statusIn(scene, group)).configuration.state === "stable";
+  await ask(scene, "POST", `/v1/cluster/members${shardQuery(shard)}`, change);
+  const isComplete = async () => (await statusIn(scene, shard)).configuration.state === "stable";
   if (!(await until(isComplete, PATIENCE_MS))) throw new Error("a change of the members never ended");
 }
 
@@ -180,9 +180,9 @@ async function impose({ cluster }: Scene, conditions: Conditions): Promise<void>
 }
 
 /** The status is an event for each node, so the second lives begin now. */
-async function move(scene: Scene, group: string, nodes: readonly number[]): Promise<void> {
-  for (const node of nodes) await scene.cluster.platform.move(`${groupName(group)}/${node}`);
-  await statusIn(scene, group);
+async function move(scene: Scene, shard: string, nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) await scene.cluster.platform.move(`${shardName(shard)}/${node}`);
+  await statusIn(scene, shard);
 }
 
 /** Disturbs the calls of nodes and of the Worker, or their clock, for a while. */

@@ -1,13 +1,13 @@
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { untilAnswered } from "../clients/until-answered.ts";
-import { groupWith } from "./groups.ts";
 import type { Scene } from "./scene.ts";
+import { shardWith } from "./shards.ts";
 import { splitByHand, untilSplit } from "./splits.ts";
 
 const record = "x".repeat(1_000_000);
 
 /**
- * Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that. If groups split, the
+ * Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that. If shards split, the
  * full one does before the deletion.
  */
 export async function fillStorage(scene: Scene): Promise<void> {
@@ -16,9 +16,9 @@ export async function fillStorage(scene: Scene): Promise<void> {
   await untilAnswered(scene, url, { method: "PUT" });
   while ((await append(`${url}/records`)) !== 507 && !scene.over.aborted);
   if (scene.cluster.splits) {
-    const group = await groupWith(scene.cluster.url, slotOf(name));
-    const isSplit = (await splitByHand(scene, group)) !== null && (await untilSplit(scene, group));
-    if (isSplit) scene.marks.count("full group split");
+    const shard = await shardWith(scene.cluster.url, slotOf(name));
+    const isSplit = (await splitByHand(scene, shard)) !== null && (await untilSplit(scene, shard));
+    if (isSplit) scene.marks.count("full shard split");
   }
   await untilAnswered(scene, url, { method: "DELETE" });
 }

@@ -125,12 +125,12 @@ export type FaultKind =
   | "damage a row"
   /** For a while, calls to the archive fail. */
   | "lose the archive"
-  /** The nodes of the group that is being split off crash, born or not. */
+  /** The nodes of the shard that is being split off crash, born or not. */
   | "crash new nodes"
   /** The database of one of them is deleted. */
   | "erase a new node"
-  /** For a while, the nodes of a group and those of all others don't reach each other. */
-  | "cut the groups apart"
+  /** For a while, the nodes of a shard and those of all others don't reach each other. */
+  | "cut the shards apart"
   | "cancel the split"
   /** The command line makes a backup, and restores it into a new cluster. */
   | "back up";
@@ -148,9 +148,9 @@ export interface FaultPlan {
   readonly kind: FaultKind;
   /** The place of the node among the members, if there is a choice; it counts on at the end. */
   readonly place: number;
-  /** The id of the group whose nodes it strikes; by default the first. */
-  readonly group?: string;
-  /** With splits it strikes the group that has this slot by then, whatever `group` says. */
+  /** The id of the shard whose nodes it strikes; by default the first. */
+  readonly shard?: string;
+  /** With splits it strikes the shard that has this slot by then, whatever `shard` says. */
   readonly slot?: number;
   readonly split?: SplitPlan;
 }

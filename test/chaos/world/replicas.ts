@@ -1,10 +1,10 @@
 import type { Replica, Row } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
 
-/** The rows of the databases of a group's nodes, read beside the running process. */
-export function readReplicas(directory: string, group = "0"): readonly Replica[] {
-  return useDatabases(directory, group, (database, node) => {
-    // The nodes of a new group pull from different replicas, which may have removed different dead rows.
+/** The rows of the databases of a shard's nodes, read beside the running process. */
+export function readReplicas(directory: string, shard = "0"): readonly Replica[] {
+  return useDatabases(directory, shard, (database, node) => {
+    // The nodes of a new shard pull from different replicas, which may have removed different dead rows.
     const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
     const mark = database.prepare(`SELECT max(judged_index, ${pulled}) AS judged FROM node`).get();
     const { judged } = mark as { readonly judged: number };
@@ -15,13 +15,13 @@ export function readReplicas(directory: string, group = "0"): readonly Replica[]
   });
 }
 
-/** The nodes of new groups that are not born, and have not given up either. */
+/** The nodes of new shards that are not born, and have not given up either. */
 export function readPullers(directory: string): readonly string[] {
   const isPulling = "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND is_removed = 0";
-  return useDatabases(directory, null, (database, node, group) =>
+  return useDatabases(directory, null, (database, node, shard) =>
     database
       .prepare(`SELECT 1 FROM node WHERE ${isPulling}`)
       .all()
-      .map(() => `${group}/${node}`),
+      .map(() => `${shard}/${node}`),
   ).flat();
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ClusterMember, ClusterStatus, GroupSplit } from "../../../src/client/cluster-status.ts";
+import type { ClusterMember, ClusterStatus, ShardSplit } from "../../../src/client/cluster-status.ts";
 import { healthOf, lacksMajority, toleranceText } from "../../../src/client/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
@@ -164,27 +164,27 @@ test("the advice for an outage names the stored log, because a live one replaces
   }
 });
 
-describe("the health of a cluster with several groups", () => {
-  const ofGroups = (...all: readonly ClusterStatus[]): ClusterStatus =>
-    status(three, { group: "0", groups: all.map((one, at) => ({ ...one, id: "048c".charAt(at) })) });
+describe("the health of a cluster with several shards", () => {
+  const ofShards = (...all: readonly ClusterStatus[]): ClusterStatus =>
+    status(three, { shard: "0", shards: all.map((one, at) => ({ ...one, id: "048c".charAt(at) })) });
   const well = status(three);
   const weak = status([member(1), member(2), member(3, lost)]);
   const down = status([member(1), member(2, lost), member(3, lost)]);
 
   test.each([
-    ["well", /^All is well: each group has a leader, and 1 node may fail in each\.$/, ofGroups(well, well)],
-    ["warning", /^Group 4: It serves, .*`timberline members replace 3 --group 4`\.$/, ofGroups(well, weak)],
-    ["warning", /^Groups 0 and 8: It serves, .* --group ID`\.$/, ofGroups(weak, well, weak, well)],
-    ["down", /^Group c: Only 1 of 3 .* other trouble in group 4\.$/, ofGroups(well, weak, well, down)],
-  ])("is %s, and names only the groups with trouble: %s", (level, text, whole) => {
+    ["well", /^All is well: each shard has a leader, and 1 node may fail in each\.$/, ofShards(well, well)],
+    ["warning", /^Shard 4: It serves, .*`timberline members replace 3 --shard 4`\.$/, ofShards(well, weak)],
+    ["warning", /^Shards 0 and 8: It serves, .* --shard ID`\.$/, ofShards(weak, well, weak, well)],
+    ["down", /^Shard c: Only 1 of 3 .* other trouble in shard 4\.$/, ofShards(well, weak, well, down)],
+  ])("is %s, and names only the shards with trouble: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
     expect(lacksMajority(whole)).toBe(level === "down");
   });
 });
 
-describe("the health of a group that splits, or needs to", () => {
-  const splitting = (step: GroupSplit["step"], stepMs: number): ClusterStatus =>
-    status(three, { group: "0", split: { into: "8", step, stepMs, waitsFor: [{ id: 3, region: "oc" }] } });
+describe("the health of a shard that splits, or needs to", () => {
+  const splitting = (step: ShardSplit["step"], stepMs: number): ClusterStatus =>
+    status(three, { shard: "0", split: { into: "8", step, stepMs, waitsFor: [{ id: 3, region: "oc" }] } });
   const unborn = { state: "prepared" } as const;
 
   test.each([
@@ -192,12 +192,12 @@ describe("the health of a group that splits, or needs to", () => {
     ["well", /^All is well/, splitting("founding", 2_000)],
     [
       "warning",
-      /copying for 2 h\. It waits for node 3 \(oc\).*groups cancel`/,
+      /copying for 2 h\. It waits for node 3 \(oc\).*shards cancel`/,
       splitting("copying", 7_200_000),
     ],
     [
       "warning",
-      /founding for 2 min.* `timberline members replace 3 --group 8`\.$/,
+      /founding for 2 min.* `timberline members replace 3 --shard 8`\.$/,
       splitting("founding", 120_000),
     ],
     [
@@ -208,7 +208,7 @@ describe("the health of a group that splits, or needs to", () => {
     [
       "warning",
       /storage is used, and it is too small to split/,
-      status(three, { overload: { mark: "storage", reason: "groups-max" } }),
+      status(three, { overload: { mark: "storage", reason: "shards-max" } }),
     ],
     ["warning", /node 3 \(region-3\) has not started/, status([member(1), member(2), member(3, unborn)])],
     ["down", /no leader now: node 1 .* has not started yet/, status([member(1, unborn)], { leader: null })],

@@ -81,7 +81,7 @@ test("a backup does not go on with another cluster of the same name", async () =
   await expect(download(cluster, await open())).rejects.toThrow("another backup");
 });
 
-test("a backup goes on after its group has lost slots", async () => {
+test("a backup goes on after its shard has lost slots", async () => {
   const upper = [
     { ...head(), cluster: "main~8" },
     rows(0, 2),
@@ -89,8 +89,8 @@ test("a backup goes on after its group has lost slots", async () => {
   ];
   const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
   const split = clusterOf([[head(), rows(0, 1)], [head(), rows(1, 2), halfEnd], upper], []);
-  const groups = await download(split, await open());
-  expect(groups).toHaveLength(2);
+  const shards = await download(split, await open());
+  expect(shards).toHaveLength(2);
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {
@@ -138,10 +138,10 @@ test("a refusal is told at once", async () => {
   await expect(download(cluster, await open())).rejects.toThrow("forbidden: No.");
 });
 
-test("a backup does not go on with a group of another cluster", async () => {
+test("a backup does not go on with a shard of another cluster", async () => {
   const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
   const missing = Response.json(
-    { type: "/problems/group-not-found", status: 404, detail: "" },
+    { type: "/problems/shard-not-found", status: 404, detail: "" },
     { status: 404 },
   );
   for (const second of [[{ ...head(), cluster: "other~8" }], [head()], missing]) {
@@ -150,7 +150,7 @@ test("a backup does not go on with a group of another cluster", async () => {
   }
 });
 
-test("a file that ends with a whole group does not go on with another cluster of the same name", async () => {
+test("a file that ends with a whole shard does not go on with another cluster of the same name", async () => {
   const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
   writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodePart)));
   const asked: string[] = [];

@@ -6,7 +6,7 @@ import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { allLogs, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
 import { theEnd } from "../../../src/core/backup/moment.ts";
-import type { WholeGroup } from "../../../src/core/backup/parts.ts";
+import type { WholeShard } from "../../../src/core/backup/parts.ts";
 import { stepsOf } from "../../../src/core/backup/replay.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
@@ -17,21 +17,21 @@ import { Harness } from "../../worker/api/harness.ts";
 
 /** A file that lasts until the end of the test. */
 export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
-  const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
+  const directory = mkdtempSync(join(tmpdir(), "timberline-shards-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, "file");
   writeFileSync(path, bytes);
   return path;
 }
 
-export const clusterWith = (groups: number): Harness => new Harness({ LOCAL: "on", GROUPS: `${groups}` });
+export const clusterWith = (shards: number): Harness => new Harness({ LOCAL: "on", SHARDS: `${shards}` });
 
-/** The first name with this beginning that belongs to the k-th of four groups. */
+/** The first name with this beginning that belongs to the k-th of four shards. */
 export function nameIn(k: number, beginning: string): string {
   for (let at = 0; ; at += 1) if (slotOf(`${beginning}${at}`) >> 14 === k) return `${beginning}${at}`;
 }
 
-/** Each request comes to a new isolate, which knows neither the groups nor an alias. */
+/** Each request comes to a new isolate, which knows neither the shards nor an alias. */
 function connectionTo(api: Harness): Connection {
   const root = "http://timberline.localhost";
   const fetch = (url: string, { method = "GET", body = null }: RequestInit) =>
@@ -41,7 +41,7 @@ function connectionTo(api: Harness): Connection {
 
 export async function backedUp(
   api: Harness,
-  earlier: readonly WholeGroup[] = [],
+  earlier: readonly WholeShard[] = [],
   path = fileOf(),
 ): Promise<string> {
   const file = await BackupFile.open(path, earlier);

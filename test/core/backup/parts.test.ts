@@ -72,25 +72,25 @@ it("one that goes on from another is read after that one alone", async () => {
   const earlier = new Position();
   const index = rows?.kind === "rows" ? rows.upTo : 0;
   await all(partsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
-  expect(await all(partsOf(inPieces([bytes]), new Position(earlier.groups)))).toHaveLength(3);
+  expect(await all(partsOf(inPieces([bytes]), new Position(earlier.shards)))).toHaveLength(3);
 });
 
 const headOf = (cluster: string) => frame(pack(["timberline-backup", 1, cluster, 1]));
 const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
 
-it("the end of a group has its moment and its slots", () => {
+it("the end of a shard has its moment and its slots", () => {
   const slots = { from: 0, until: 0x1_0000 };
   expect(encodePart({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
 });
 
-it("a backup is whole only with all groups of one cluster, in their order", async () => {
+it("a backup is whole only with all shards of one cluster, in their order", async () => {
   const low = [headOf("main"), endOf(0, 0x4000)];
   const middle = [headOf("main~4"), endOf(0x4000, 0x8000)];
   const high = [headOf("main~8"), endOf(0x8000, 0x1_0000)];
-  const faultOf = async (...groups: Uint8Array[][]) => (await read(Buffer.concat(groups.flat())))[1];
+  const faultOf = async (...shards: Uint8Array[][]) => (await read(Buffer.concat(shards.flat())))[1];
   expect(await faultOf(low, middle, high)).toBe(null);
   expect(await faultOf(low, middle)).toBe("cut");
-  for (const groups of [
+  for (const shards of [
     [middle, high],
     [low, high],
     [low, high, middle],
@@ -101,7 +101,7 @@ it("a backup is whole only with all groups of one cluster, in their order", asyn
     [low, [headOf("main~4"), ...high.slice(1)]],
     [low, [headOf("main~4"), endOf(0x4000, 0x2_0000)]],
   ])
-    expect(await faultOf(...groups)).toBe("damaged");
+    expect(await faultOf(...shards)).toBe("damaged");
 });
 
 it("other files, and backups of a later version, are told apart", async () => {

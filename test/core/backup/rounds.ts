@@ -20,9 +20,9 @@ export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,
   after: Index = toIndex(0),
-  { cluster = { name: "main", groups: 1 }, pageRows = 3 } = {},
+  { cluster = { name: "main", shards: 1 }, pageRows = 3 } = {},
 ): Promise<readonly Uint8Array[]> {
-  const slots = firstSlotsOf({ cluster: cluster.name, groups: cluster.groups });
+  const slots = firstSlotsOf({ cluster: cluster.name, shards: cluster.shards });
   let isFirst = true;
   const query = async (_call: unknown, _cluster: unknown, request: () => QueryRequest) => {
     const { query: asked } = request();

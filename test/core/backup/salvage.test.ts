@@ -33,8 +33,8 @@ class Scene extends FleetNodes {
     for (const data of texts) await done(this.isolate().appendRecords(name, { data }));
   }
 
-  wipe(group: string, ...ids: readonly number[]): void {
-    for (const id of ids) this.fleet.wipe(`${group}/${id}`);
+  wipe(shard: string, ...ids: readonly number[]): void {
+    for (const id of ids) this.fleet.wipe(`${shard}/${id}`);
   }
 
   /** Runs `happen` before the second page that a survivor gives. */
@@ -58,7 +58,7 @@ class Scene extends FleetNodes {
     const logs: Record<string, readonly string[]> = {};
     for (const { name } of (await copy.send("GET", "/v1/logs")).json.logs)
       logs[name] = await dataOf(copy, name);
-    return { groups: facts.salvaged, text, logs, path };
+    return { shards: facts.salvaged, text, logs, path };
   }
 
   /** Changes a column of the row that has this text. The node then starts again, and may find that. */
@@ -81,13 +81,13 @@ async function lived(others: Partial<NodeOptions> = {}): Promise<Scene> {
 
 const all = { [low]: ["l0", "l1"], [high]: ["h0"], [fork]: ["h0", "f1"] };
 
-describe("a salvage of one group", () => {
+describe("a salvage of one shard", () => {
   test("reads it as usual if it has a leader, and writes nothing", async () => {
     const scene = await lived();
     const { lastIndex } = scene.fleet.node("main/1").status() ?? {};
     expect(await scene.salvage()).toMatchObject({
       logs: all,
-      groups: [{ from: "leader", index: lastIndex }],
+      shards: [{ from: "leader", index: lastIndex }],
       text: expect.stringContaining("none needed a salvage"),
     });
   });
@@ -101,7 +101,7 @@ describe("a salvage of one group", () => {
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual(all);
     expect(text).toMatch(
-      /^Group 0: read from node 3, .* only the lost nodes had are missing.* never acknowledged/,
+      /^Shard 0: read from node 3, .* only the lost nodes had are missing.* never acknowledged/,
     );
   });
 
@@ -116,7 +116,7 @@ describe("a salvage of one group", () => {
     scene.down.clear();
     expect(await scene.salvage()).toMatchObject({
       logs: { ...all, [low]: ["l0", "l1", "l2"] },
-      groups: [{ from: 1, losses: [], gaps: [] }],
+      shards: [{ from: 1, losses: [], gaps: [] }],
     });
   });
 
@@ -125,7 +125,7 @@ describe("a salvage of one group", () => {
     scene.damage("main/3", "h0");
     scene.fleet.pass(3_000);
     await scene.append(low, "l2");
-    scene.witnessed.set("main", { groups: 1, lastId: 4 });
+    scene.witnessed.set("main", { shards: 1, lastId: 4 });
     scene.wipe("main", 1, 2);
     scene.down.add("main/4");
     expect((await scene.salvage()).text).toContain("Node 4 did not answer");
@@ -133,7 +133,7 @@ describe("a salvage of one group", () => {
     expect((await scene.salvage()).logs).toEqual({ ...all, [low]: ["l0", "l1", "l2"] });
   });
 
-  test("names a new group whose only survivor is silent", async () => {
+  test("names a new shard whose only survivor is silent", async () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.beginSplit();
     scene.down.add("main~8/3");
@@ -142,7 +142,7 @@ describe("a salvage of one group", () => {
     scene.wipe("main~8", 1, 3);
     scene.down.delete("main~8/3");
     scene.down.add("main~8/2");
-    expect((await scene.salvage()).text).toContain("The new group 8 has no survivor that answers");
+    expect((await scene.salvage()).text).toContain("The new shard 8 has no survivor that answers");
   });
 
   test("takes the newest last term, not the longest log", async () => {
@@ -161,7 +161,7 @@ describe("a salvage of one group", () => {
     expect(stale).toBeGreaterThan(newer);
     expect(await scene.salvage()).toMatchObject({
       logs: { [low]: expect.toSatisfy(({ length }) => length === 3) },
-      groups: [{ from: 3 }],
+      shards: [{ from: 3 }],
     });
   });
 
@@ -178,7 +178,7 @@ describe("a salvage of one group", () => {
     });
     expect(await scene.salvage()).toMatchObject({
       logs: { ...all, [low]: ["l1"] },
-      groups: [{ from: 1, gaps: [] }],
+      shards: [{ from: 1, gaps: [] }],
     });
   });
 
@@ -207,14 +207,14 @@ describe("a salvage of one group", () => {
     await scene.append(high, "rotten", "h2");
     scene.wipe("main", 1, 2);
     scene.damage("main/3", "rotten");
-    const { logs, text, groups, path } = await scene.salvage();
+    const { logs, text, shards, path } = await scene.salvage();
     expect(logs).toEqual({ ...all, [high]: ["h2"], [fork]: ["f1"] });
     expect(text).toContain(`${high} has an unreadable row`);
     expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
     expect(text).not.toContain(low);
     const before = await contentsOf(partsIn([path]), {
       ...theEnd,
-      index: (groups[0]?.losses[0]?.at ?? 0) - 1,
+      index: (shards[0]?.losses[0]?.at ?? 0) - 1,
     });
     expect(before.logs.find(({ name }) => name === high)).toMatchObject({ tail: 1, state: { earliest: 0 } });
   });
@@ -227,14 +227,14 @@ describe("a salvage of one group", () => {
       ["h0", "rotten", "h2"],
     ],
     ["reads a node that knows that it is damaged", [1, 3], { from: 2, losses: [{ log: high }] }, ["h2"]],
-  ])("%s", async (_, lost, group, records) => {
+  ])("%s", async (_, lost, shard, records) => {
     const scene = await lived();
     await scene.append(high, "rotten", "h2");
     scene.fleet.pass(1_000);
     scene.wipe("main", ...lost);
     scene.damage("main/2", "rotten", "term = 77");
     expect(scene.fleet.node("main/2").status()?.damage).toBeDefined();
-    expect(await scene.salvage()).toMatchObject({ logs: { [high]: records }, groups: [group] });
+    expect(await scene.salvage()).toMatchObject({ logs: { [high]: records }, shards: [shard] });
   });
 
   test("names the log of a last row whose term is damaged", async () => {
@@ -243,7 +243,7 @@ describe("a salvage of one group", () => {
     scene.fleet.pass(1_000);
     scene.wipe("main", 1, 2);
     scene.damage("main/3", "rotten", "term = 77");
-    expect(await scene.salvage()).toMatchObject({ logs: all, groups: [{ losses: [{ log: high }] }] });
+    expect(await scene.salvage()).toMatchObject({ logs: all, shards: [{ losses: [{ log: high }] }] });
   });
 
   test.each([
@@ -269,7 +269,7 @@ describe("a salvage of one group", () => {
     scene.fleet.restart("main/3");
     expect(await scene.salvage()).toMatchObject({
       logs: all,
-      groups: [{ losses: [{ cause: "partial-snapshot" }] }],
+      shards: [{ losses: [{ cause: "partial-snapshot" }] }],
     });
   });
 });
@@ -302,8 +302,8 @@ describe("a salvage of archived records", () => {
     const scene = await archived();
     scene.wipe("main", ...lost);
     scene.bucket.objects.delete([...scene.bucket.objects.keys()][1] ?? "");
-    const { logs, groups } = await scene.salvage();
-    const earliest = groups[0]?.gaps.find(({ log }) => log === low)?.earliest ?? 0;
+    const { logs, shards } = await scene.salvage();
+    const earliest = shards[0]?.gaps.find(({ log }) => log === low)?.earliest ?? 0;
     expect(earliest).toBeGreaterThan(2);
     expect(logs).toEqual({ ...all, [low]: texts.slice(earliest - 2) });
   });
@@ -314,7 +314,7 @@ describe("a salvage during a split", () => {
     scene.fleet.node(`main~8/${id}`).status()?.phase === "started";
   const withNews = { ...all, [high]: ["h0", "h1"] };
 
-  /** The new group has acknowledged a record. Its node 3 is not born, so the old group can't release the split. */
+  /** The new shard has acknowledged a record. Its node 3 is not born, so the old shard can't release the split. */
   async function unreleased(): Promise<Scene> {
     const scene = await lived();
     scene.beginSplit();
@@ -333,17 +333,17 @@ describe("a salvage during a split", () => {
     return scene;
   }
 
-  test("takes all logs from the old group while the new one only copies", async () => {
+  test("takes all logs from the old shard while the new one only copies", async () => {
     const scene = await lived();
     scene.down.add("main~8/3");
     scene.fleet.ask("main/1", { kind: "split" });
     await scene.append(high, "h1");
     expect(scene.stepAt("main/1")).toBe("copying");
     scene.wipe("main", 1, 2);
-    expect(await scene.salvage()).toMatchObject({ logs: withNews, groups: [{ from: 3 }] });
+    expect(await scene.salvage()).toMatchObject({ logs: withNews, shards: [{ from: 3 }] });
   });
 
-  test("lets the newer group win, although the old survivor knows only the plan", async () => {
+  test("lets the newer shard win, although the old survivor knows only the plan", async () => {
     const scene = await lived();
     scene.fleet.ask("main/1", { kind: "split" });
     scene.fleet.until(() => scene.stepAt("main/1") === "founding");
@@ -355,57 +355,57 @@ describe("a salvage during a split", () => {
     expect(scene.stepAt("main/3")).toBe("copying");
     expect(await scene.salvage()).toMatchObject({
       logs: withNews,
-      groups: [{ from: 3 }, { from: "leader" }],
+      shards: [{ from: 3 }, { from: "leader" }],
     });
   });
 
   test.each([
     ["before the release", unreleased],
     ["after the split", finished],
-  ])("reads the new group's survivor %s", async (_, begin) => {
+  ])("reads the new shard's survivor %s", async (_, begin) => {
     const scene = await begin();
     scene.wipe("main~8", 1, 3);
     expect(await scene.salvage()).toMatchObject({
       logs: withNews,
-      groups: [{ from: "leader" }, { from: 2 }],
+      shards: [{ from: "leader" }, { from: 2 }],
     });
   });
 
   test.each([
     ["a leader", []],
     ["only a survivor", [1, 2]],
-  ])("takes the logs of a new group without a survivor from the old one, which has %s", async (_, lost) => {
+  ])("takes the logs of a new shard without a survivor from the old one, which has %s", async (_, lost) => {
     const scene = await unreleased();
     scene.wipe("main~8", 1, 2, 3);
     scene.wipe("main", ...lost);
     scene.down.clear();
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual(all);
-    expect(text).toContain(lost.length === 0 ? "new group 8 has no survivor" : "only the lost nodes");
+    expect(text).toContain(lost.length === 0 ? "new shard 8 has no survivor" : "only the lost nodes");
   });
 
-  test("says that a released group without a survivor is missing", async () => {
+  test("says that a released shard without a survivor is missing", async () => {
     const scene = await finished();
     scene.wipe("main~8", 1, 2, 3);
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual({ [low]: all[low] });
-    expect(text).toContain("Group 8: no node holds anything");
+    expect(text).toContain("Shard 8: no node holds anything");
   });
 
-  test("finds the new group although no node of the first group is left to name it", async () => {
+  test("finds the new shard although no node of the first shard is left to name it", async () => {
     const scene = await finished();
     scene.wipe("main", 1, 2, 3);
-    const { logs, groups } = await scene.salvage();
+    const { logs, shards } = await scene.salvage();
     expect(logs).toEqual({ [high]: withNews[high], [fork]: all[fork] });
-    expect(groups).toMatchObject([{ from: "nobody" }, { group: "8", from: "leader" }]);
+    expect(shards).toMatchObject([{ from: "nobody" }, { shard: "8", from: "leader" }]);
   });
 });
 
-test("a backup of a healthy group needs no leader of the first group", async () => {
+test("a backup of a healthy shard needs no leader of the first shard", async () => {
   const scene = await lived();
   scene.split();
   scene.wipe("main", 1, 2);
-  const answer = await scene.isolate().request("GET", "/v1/cluster/backup?group=8", {});
+  const answer = await scene.isolate().request("GET", "/v1/cluster/backup?shard=8", {});
   expect(answer.status).toBe(200);
   expect(await answer.text()).toContain("h0");
 });

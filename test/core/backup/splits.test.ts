@@ -8,7 +8,7 @@ import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
-import { groupsIn, partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { partsIn, shardsIn } from "../../../src/tools/cli/backup/parts-in.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import type { Harness } from "../../worker/api/harness.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
@@ -48,9 +48,9 @@ async function seen(api: Harness): Promise<unknown> {
   return all;
 }
 
-async function expectWhole(api: Harness, files: readonly string[], groups: readonly string[]): Promise<void> {
+async function expectWhole(api: Harness, files: readonly string[], shards: readonly string[]): Promise<void> {
   const contents = await contentsOf(partsIn(files), theEnd);
-  expect(contents.groups.map(({ head }) => head.cluster)).toEqual(groups);
+  expect(contents.shards.map(({ head }) => head.cluster)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
 }
@@ -70,7 +70,7 @@ function ahead(cluster: Splitting, kind: string, number: number, interrupt: () =
 }
 
 describe("a backup", () => {
-  test("after splits has each log once, from its own group, and the limits of the first group", async () => {
+  test("after splits has each log once, from its own shard, and the limits of the first shard", async () => {
     const cluster = await lived();
     const { api } = cluster;
     cluster.split();
@@ -86,7 +86,7 @@ describe("a backup", () => {
     expect(await dataOf(await restore(clusterWith(1), [file], ofHigh), "copy")).toEqual([high, ofHigh]);
     const { logs, limits } = await contentsOf(partsIn([file]), { ...theEnd, index: appended.index });
     expect(logs.find(({ name }) => name === high)).toMatchObject({
-      group: "main~8",
+      shard: "main~8",
       tail: 2,
       deleted: false,
     });
@@ -103,7 +103,7 @@ describe("a backup", () => {
     for (const name of sides) await done(cluster.api.appendRecords(name, { data: name }));
     const files = [await backedUp(cluster.api)];
     const { logs } = await contentsOf(partsIn(files), theEnd);
-    expect(logs.map(({ group }) => group)).toEqual(["main", "main~8001"]);
+    expect(logs.map(({ shard }) => shard)).toEqual(["main", "main~8001"]);
     const restored = await restore(clusterWith(2), files);
     for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
   });
@@ -125,13 +125,13 @@ describe("a backup", () => {
     await expectWhole(cluster.api, [file], ["main", "main~8"]);
   });
 
-  test("goes on from an earlier one in the groups that it had, and has new groups whole", async () => {
+  test("goes on from an earlier one in the shards that it had, and has new shards whole", async () => {
     const cluster = await lived();
     const files = [await backedUp(cluster.api)];
-    for (const group of ["main", "main", "main~8"]) {
-      cluster.split(group);
-      for (const name of [middle, high, ofLow]) await done(cluster.api.appendRecords(name, { data: group }));
-      files.push(await backedUp(cluster.api, await groupsIn(files.at(-1) ?? "")));
+    for (const shard of ["main", "main", "main~8"]) {
+      cluster.split(shard);
+      for (const name of [middle, high, ofLow]) await done(cluster.api.appendRecords(name, { data: shard }));
+      files.push(await backedUp(cluster.api, await shardsIn(files.at(-1) ?? "")));
     }
     await expectWhole(cluster.api, files, ["main", "main~4", "main~8", "main~c"]);
   });
@@ -142,12 +142,12 @@ describe("a backup", () => {
     const monday = await backedUp(api);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
     await done(api.sendJson("PUT", `/v1/logs/${middle}`, { fork: { source: high } }));
-    // The first group's clock was ahead, so the times of the two lives can't tell which is newer.
+    // The first shard's clock was ahead, so the times of the two lives can't tell which is newer.
     cluster.split();
     for (const id of [1, 2, 3]) cluster.fleet.host(`main~8/${id}`).setBack(900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
-    const { logs } = await contentsOf(partsIn([monday, await backedUp(api, await groupsIn(monday))]), theEnd);
-    expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ group: "main~8", deleted: true }]);
+    const { logs } = await contentsOf(partsIn([monday, await backedUp(api, await shardsIn(monday))]), theEnd);
+    expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);
   });
 
   /** A cluster in which `high` has twelve records, most of them in the archive. */
@@ -172,7 +172,7 @@ describe("a backup", () => {
       cluster.bucket.objects.clear();
     });
     const { logs } = await contentsOf(partsIn([await backedUp(cluster.api)]), theEnd);
-    expect(logs).toMatchObject([{ name: high, group: "main~8", deleted: true }]);
+    expect(logs).toMatchObject([{ name: high, shard: "main~8", deleted: true }]);
   });
 
   test("does not take along the slot that a log stores", async () => {
@@ -183,9 +183,9 @@ describe("a backup", () => {
     const stateIn = async (file: string) =>
       (await contentsOf(partsIn([file]), theEnd)).logs.find(({ name }) => name === ofHigh);
     const file = await backedUp(cluster.api);
-    expect(await stateIn(file)).toMatchObject({ group: "main~8", state: { slot: slotOf(high) } });
+    expect(await stateIn(file)).toMatchObject({ shard: "main~8", state: { slot: slotOf(high) } });
     const copy = await stateIn(await backedUp(await restore(clusterWith(2), [file])));
-    expect([copy?.group, copy?.state.slot]).toEqual(["main", undefined]);
+    expect([copy?.shard, copy?.state.slot]).toEqual(["main", undefined]);
   });
 });
 
@@ -203,7 +203,7 @@ describe("a restore", () => {
       copy.split();
       await done(copy.api.send("GET", "/v1/logs"));
       ahead(copy, "commands", number, () => {
-        for (const group of ["main", "main~8"]) copy.split(group);
+        for (const shard of ["main", "main~8"]) copy.split(shard);
       });
       expect((await send(copy.api, steps)).status).toBe(204);
       expect(copy.fleet.node("main~c/1").identity).not.toBeNull();

@@ -1,4 +1,4 @@
-import { firstSlotOf, groupNameAt } from "../../../src/core/log/slot.ts";
+import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -46,22 +46,22 @@ export class Splitting {
     });
   }
 
-  /** Splits a group, until both halves have deleted the logs of the other. No isolate hears of it. */
-  split(group = "main"): void {
-    const answer = this.ask(`${group}/1`, { kind: "split" });
-    if (answer.kind !== "split") throw new Error(`${group} did not split: ${JSON.stringify(answer)}`);
-    const born = groupNameAt("main", answer.at);
+  /** Splits a shard, until both halves have deleted the logs of the other. No isolate hears of it. */
+  split(shard = "main"): void {
+    const answer = this.ask(`${shard}/1`, { kind: "split" });
+    if (answer.kind !== "split") throw new Error(`${shard} did not split: ${JSON.stringify(answer)}`);
+    const born = shardNameAt("main", answer.at);
     this.#giveArchive(born);
-    this.until(() => this.fleet.node(`${group}/1`).status()?.split === undefined);
-    // The new group is born asleep.
+    this.until(() => this.fleet.node(`${shard}/1`).status()?.split === undefined);
+    // The new shard is born asleep.
     this.ask(`${born}/1`, { kind: "read-index" });
     this.until(() => this.fleet.node(`${born}/1`).status()?.split === undefined);
   }
 
-  #giveArchive(group: string): void {
+  #giveArchive(shard: string): void {
     for (const id of [1, 2, 3]) {
-      this.fleet.host(`${group}/${id}`).archive = this.bucket;
-      if (firstSlotOf(group) === 0) this.fleet.restart(`${group}/${id}`);
+      this.fleet.host(`${shard}/${id}`).archive = this.bucket;
+      if (firstSlotOf(shard) === 0) this.fleet.restart(`${shard}/${id}`);
     }
   }
 }

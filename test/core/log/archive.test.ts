@@ -129,7 +129,7 @@ describe("the object of a volume", () => {
     expect(judged(storage, volumeOf(4, 6), 1)).toBe(false);
   });
 
-  it("is left alone if its term is newer, whatever was trimmed: a group that has split off may have it", () => {
+  it("is left alone if its term is newer, whatever was trimmed: a shard that has split off may have it", () => {
     const storage = filled();
     run(storage, [{ kind: "trim", name: "a", before: 9 }]);
     expect(judged(storage, volumeOf(0, 6, 5), 4)).toBe(false);

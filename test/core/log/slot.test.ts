@@ -4,14 +4,14 @@ import {
   allSlots,
   firstSlotOf,
   firstSlotsOf,
-  groupCounts,
-  groupNameAt,
   holds,
   maySplit,
   middleOf,
   movedTo,
   SLOTS,
   type Slots,
+  shardCounts,
+  shardNameAt,
   slotOf,
   slotOfLife,
   slotToStore,
@@ -63,16 +63,16 @@ describe("the slot of a name", () => {
   });
 });
 
-describe("the slots of groups", () => {
-  /** How many groups come of these slots, if each splits as long as it may. `late`: so many attempts were cancelled each time. */
-  function groupsIn(slots: Slots, max: number, late: number): number {
+describe("the slots of shards", () => {
+  /** How many shards come of these slots, if each splits as long as it may. `late`: so many attempts were cancelled each time. */
+  function shardsIn(slots: Slots, max: number, late: number): number {
     if (!maySplit(slots, max)) return 1;
     const at = middleOf(slots) + late;
-    return groupsIn({ ...slots, until: at }, max, late) + groupsIn({ ...slots, from: at }, max, late);
+    return shardsIn({ ...slots, until: at }, max, late) + shardsIn({ ...slots, from: at }, max, late);
   }
 
-  it.each(groupCounts)("can be halved until there are %i groups, also after cancelled splits", (max) => {
-    expect([0, 1, 100].map((late) => groupsIn(allSlots, max, late))).toEqual([max, max, max]);
+  it.each(shardCounts)("can be halved until there are %i shards, also after cancelled splits", (max) => {
+    expect([0, 1, 100].map((late) => shardsIn(allSlots, max, late))).toEqual([max, max, max]);
   });
 
   it.each([
@@ -82,18 +82,18 @@ describe("the slots of groups", () => {
     [0x8001, "main~8001"],
     [0xc010, "main~c01"],
   ])("begin at %i in %s", (slot, name) => {
-    expect([groupNameAt("main", slot), firstSlotOf(name)]).toEqual([name, slot]);
+    expect([shardNameAt("main", slot), firstSlotOf(name)]).toEqual([name, slot]);
   });
 
   it("end at first where the share of the bootstrap ends", () => {
     expect(firstSlotsOf({ cluster: "main" })).toEqual(allSlots);
     expect(firstSlotsOf({ cluster: "main~4" })).toEqual({ from: 0x4000, until: SLOTS });
-    expect(firstSlotsOf({ cluster: "main~4", groups: 4 })).toEqual({ from: 0x4000, until: 0x8000 });
-    expect(firstSlotsOf({ cluster: "main~6001", groups: 4 })).toEqual({ from: 0x6001, until: 0x8000 });
+    expect(firstSlotsOf({ cluster: "main~4", shards: 4 })).toEqual({ from: 0x4000, until: 0x8000 });
+    expect(firstSlotsOf({ cluster: "main~6001", shards: 4 })).toEqual({ from: 0x6001, until: 0x8000 });
   });
 });
 
-describe("the group of a log", () => {
+describe("the shard of a log", () => {
   const lower = { from: 0, until: 0x8000 };
   const upper = { from: 0x8000, until: SLOTS };
   const [id, start] = [toIndex(1), toSeq(0)];
@@ -110,18 +110,18 @@ describe("the group of a log", () => {
     expect(lives.map((life) => holds(upper, life))).toEqual([false, true, true]);
   });
 
-  it("is any group for a system log", () => {
+  it("is any shard for a system log", () => {
     expect([lower, upper].map((slots) => holds(slots, lifeOf(TENANTS_LOG)))).toEqual([true, true]);
     expect(slotToStore(TENANTS_LOG, { slots: upper, slot: 0x9000 })).toEqual({});
   });
 
-  it("is stored only if the name belongs to another group", () => {
+  it("is stored only if the name belongs to another shard", () => {
     expect(slotToStore("orders", { slots: upper, slot: 0x9000 })).toEqual({ slot: 0x9000 });
     expect(slotToStore("orders", { slots: lower, slot: 0x10 })).toEqual({});
     expect(slotToStore("orders", { slots: lower })).toEqual({});
   });
 
-  it("is named by the other group, also once the log is deleted there", () => {
+  it("is named by the other shard, also once the log is deleted there", () => {
     const storage = memoryStorage();
     storage.prepare(bootstrapIdentity("main", 1, ["weur"]));
     const view = storage.view(id);

@@ -22,14 +22,14 @@ class FaultyNode extends TimberlineNode {
 
 export { FaultyNode as TimberlineNode };
 
-/** The production Worker; `POST /faults/NODE/FAULT` makes a fault at a node of `main`, in the group of `?group=`. */
+/** The production Worker; `POST /faults/NODE/FAULT` makes a fault at a node of `main`, in the shard of `?shard=`. */
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
     const [, root, node, fault] = pathname.split("/");
     if (root !== "faults") return app.fetch(request, env);
-    const group = searchParams.get("group");
-    faults.set(`main${group === null ? "" : `~${group}`}/${node}`, fault as Fault);
+    const shard = searchParams.get("shard");
+    faults.set(`main${shard === null ? "" : `~${shard}`}/${node}`, fault as Fault);
     return new Response(null, { status: 204 });
   },
 };

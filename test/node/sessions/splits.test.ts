@@ -142,14 +142,14 @@ test("a session that an alias has led says that its log is missing only while th
   expect(await leaves.request(append(otherLow), tail(otherLow))).toEqual(["moved", "moved"]);
 });
 
-test("a session in the new group serves a fork whose name has stayed behind", async () => {
+test("a session in the new shard serves a fork whose name has stayed behind", async () => {
   fork(otherLow, high);
   split();
   const session = new Station(fleet, "main~8/3");
   expect(await session.request(append(otherLow), append(low))).toEqual(["appended", "moved"]);
 });
 
-test("a tail that moves before its snapshot is sent finds the snapshot in the new group", async () => {
+test("a tail that moves before its snapshot is sent finds the snapshot in the new shard", async () => {
   const old = new Station(fleet, "main/2");
   await old.request(append(high, 0), append(high, 1));
   const value = encodeRecords([{ format: "text", headers: [], value: new TextEncoder().encode("state") }]);

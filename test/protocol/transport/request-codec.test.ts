@@ -31,7 +31,7 @@ describe("a call and its reply", () => {
   test("of a later version may have more members and fields", () => {
     expect(decodeCall(pack([{ ...call, later: 1 }, "later"]))).toMatchObject(call);
     const reply = decodeReply(request, pack([{ ...answer, later: 1 }, members, 5, 8, "later"]));
-    expect(reply).toMatchObject({ answer, members, arrivedAt: 5, groups: 8 });
+    expect(reply).toMatchObject({ answer, members, arrivedAt: 5, shards: 8 });
   });
 
   test("of a later version with an unknown failure say that an upgrade is under way", () => {

@@ -61,7 +61,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 134,
   },
   {
-    name: "split: a message of its group starts an unborn node",
+    name: "split: a message of its shard starts an unborn node",
     file: "src/node/node.ts",
     original: "this.#boot === null || this.#founding !== null",
     fault: "this.#boot === null",
@@ -75,7 +75,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: the old group compacts before the release",
+    name: "split: the old shard compacts before the release",
     file: "src/node/tasks/compaction.ts",
     original: "this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex",
     fault: "commitIndex",
@@ -89,7 +89,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: the reclaimer sweeps the slots of other groups",
+    name: "split: the reclaimer sweeps the slots of other shards",
     file: "src/node/archive/reclaimer.ts",
     original: "isObsolete(name, view, moment, known, slots)",
     fault: "isObsolete(name, view, moment, known)",
@@ -124,7 +124,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: a log of another group can be forked",
+    name: "split: a log of another shard can be forked",
     file: "src/core/log/decide.ts",
     original: "source === null || !holds(home.slots, source)",
     fault: "source === null",

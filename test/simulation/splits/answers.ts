@@ -25,7 +25,7 @@ export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): Pa
   ...{ recordsMax: 10_000, bytesMax: 10_000_000, waitMs },
 });
 
-/** Checks that a node answers every question about every name as its group's ledger does. */
+/** Checks that a node answers every question about every name as its shard's ledger does. */
 export function probe({ name: node }: Machine, replica: Replica, index: Index, ledger: Ledger): void {
   const about = (name: string): readonly Query[] =>
     hasSlot(ledger.slots(index), ledger.version(name, index)?.slot ?? -1)
@@ -38,7 +38,7 @@ export function probe({ name: node }: Machine, replica: Replica, index: Index, l
   }
 }
 
-/** Checks an answer against the ledger of the node's group. The node could read up to `readable` when it answered. */
+/** Checks an answer against the ledger of the node's shard. The node could read up to `readable` when it answered. */
 export function checkAnswer(
   node: string,
   request: Request,

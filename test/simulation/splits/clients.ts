@@ -31,7 +31,7 @@ export function startClients(ground: Ground): void {
 abstract class Client {
   protected readonly ground: Ground;
   protected readonly id: string;
-  /** Its isolates. One that it seldom uses has an old map of the groups. */
+  /** Its isolates. One that it seldom uses has an old map of the shards. */
   readonly #isolates: Isolate[];
 
   constructor(ground: Ground, id: string) {
@@ -84,7 +84,7 @@ abstract class Client {
   }
 }
 
-/** Sends each batch until it is acknowledged. Much later it may send its last batch of a log again, maybe to another group. */
+/** Sends each batch until it is acknowledged. Much later it may send its last batch of a log again, maybe to another shard. */
 class Producer extends Client {
   readonly #last = new Map<string, { readonly append: OpenAppend; readonly command: AppendCommand }>();
 

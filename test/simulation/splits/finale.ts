@@ -4,7 +4,7 @@ import { isMember, membersOf } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { Problem } from "../../../src/protocol/http/problem.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
-import type { Found } from "../../../src/routing/groups.ts";
+import type { Found } from "../../../src/routing/shards.ts";
 import { require } from "../checks/finding.ts";
 import { checkHistory } from "../checks/linearizability.ts";
 import { pageQuery, probe } from "./answers.ts";
@@ -37,7 +37,7 @@ export class Finale {
     for (const machine of network.machines) machine.heal();
     world.say(() => "the faults are over");
     for (const machine of network.machines) if (machine.hasDecayed) scrub(machine);
-    await this.#until("all groups serve", () => this.#unserved());
+    await this.#until("all shards serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
     await this.#until("all splits end", () => this.#unrest());
     for (const ledger of network.oracle.ledgers)
@@ -58,8 +58,8 @@ export class Finale {
 
   /** Without CheckQuorum, a leader that was removed while it was away never steps down. Only simulated nodes run without it. */
   #restartFormerLeaders(): void {
-    for (const { group, configuration } of this.#ground.network.oracle.ledgers)
-      for (const leader of this.#operator.leadersOf(group))
+    for (const { shard, configuration } of this.#ground.network.oracle.ledgers)
+      for (const leader of this.#operator.leadersOf(shard))
         if (!isMember(configuration, leader.id) && !leader.status?.asleep) leader.crash(0);
   }
 
@@ -106,13 +106,13 @@ export class Finale {
         // A follower may still remove rows in its sleep.
         const isForeign = (log: number): boolean => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1);
         if (status.asleep && disk.livesWithRecords.some(isForeign))
-          return `${name} keeps records of other groups`;
+          return `${name} keeps records of other shards`;
       }
     return null;
   }
 
-  #members({ group, configuration }: Ledger): readonly Machine[] {
-    return membersOf(configuration).map((id) => this.#ground.network.machine(group, id));
+  #members({ shard, configuration }: Ledger): readonly Machine[] {
+    return membersOf(configuration).map((id) => this.#ground.network.machine(shard, id));
   }
 
   /** A member answers as its ledger does. */
@@ -120,7 +120,7 @@ export class Finale {
     const { name } = machine;
     machine.step(({ replica }) => {
       const index = replica?.readableIndex ?? null;
-      require(replica !== null && index !== null, "all groups serve", () => `${name} can't be read`);
+      require(replica !== null && index !== null, "all shards serve", () => `${name} can't be read`);
       probe(machine, replica, index, ledger);
     });
   }
@@ -134,7 +134,7 @@ export class Finale {
   }
 }
 
-/** Checks all rows at once. The scrubber would need a group that stays awake for long. */
+/** Checks all rows at once. The scrubber would need a shard that stays awake for long. */
 function scrub(machine: Machine): void {
   const all = Number.MAX_SAFE_INTEGER;
   machine.step((node) => {

@@ -6,15 +6,15 @@ import type { Reply } from "../../../src/protocol/transport/requests.ts";
 import { noticing } from "../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { clusterOf } from "../../../src/routing/cluster.ts";
-import type { Found, LogQuery } from "../../../src/routing/groups.ts";
 import { places } from "../../../src/routing/regions.ts";
+import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import {
   type Api,
   ask,
-  askGroup,
+  askShard,
   createApi,
   type Freshness,
-  inEachGroup,
+  inEachShard,
   newest,
   type Visit,
 } from "../../../src/routing/visit.ts";
@@ -49,17 +49,17 @@ export class Isolate {
   }
 
   command<C extends Command>(command: C): Promise<OutcomeOf<C> | Problem> {
-    return this.#attempt(({ api, call, cluster }) => api.groups.command(call, cluster, command));
+    return this.#attempt(({ api, call, cluster }) => api.shards.command(call, cluster, command));
   }
 
   query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
     return this.#attempt((visit) => ask(visit, query, fresh), "waitMs" in query ? query.waitMs : 0);
   }
 
-  /** The names of the logs of all groups. */
+  /** The names of the logs of all shards. */
   list(): Promise<readonly string[] | Problem> {
     return this.#attempt(async (visit) => {
-      const answers = await inEachGroup(visit, (group) => askGroup(group, listQuery, newest));
+      const answers = await inEachShard(visit, (shard) => askShard(shard, listQuery, newest));
       return answers.flatMap(({ result }) => result.names);
     });
   }
@@ -76,7 +76,7 @@ export class Isolate {
       ...this.#fixed,
     };
     try {
-      return await work({ api: this.#api, call, cluster: clusterOf("main", plan.regions, plan.groups) });
+      return await work({ api: this.#api, call, cluster: clusterOf("main", plan.regions, plan.shards) });
     } catch (error) {
       if (error instanceof Finding) throw error;
       if (!(error instanceof Problem) || !usual.includes(error.kind))
@@ -97,11 +97,11 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, socket: never, abort: never },
-    witness: async ({ cluster }) => ({ groups: world.plan.groups, lastId: recordedId(network, cluster) }),
+    witness: async ({ cluster }) => ({ shards: world.plan.shards, lastId: recordedId(network, cluster) }),
     status: async ({ cluster, id }) =>
-      network.machines.find((one) => one.group === cluster && one.id === id)?.status ?? null,
+      network.machines.find((one) => one.shard === cluster && one.id === id)?.status ?? null,
     async ask(address, request, terms) {
-      // The simulation of one group covers late commands, and the clocks that they need.
+      // The simulation of one shard covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };
       const endWatch = terms.slow && noticing(terms.slow, world.after)(terms.timeoutMs, () => {});
       const reply = await world.promise<Reply | null>((resolve) =>
@@ -115,12 +115,12 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
 }
 
 /**
- * The last node that a group's bootstrap record names. The record misses all changes, so the Worker must find the members without its help.
+ * The last node that a shard's bootstrap record names. The record misses all changes, so the Worker must find the members without its help.
  * It is up to date only once a member was lost: that member may have been the last one that leads to the others.
  */
-function recordedId(network: Network, group: string): number {
-  const configuration = network.oracle.ledgers.find((one) => one.group === group)?.configuration;
+function recordedId(network: Network, shard: string): number {
+  const configuration = network.oracle.ledgers.find((one) => one.shard === shard)?.configuration;
   const hasLost =
-    configuration?.replacement || configuration?.voters.some((id) => network.machine(group, id).hasDecayed);
+    configuration?.replacement || configuration?.voters.some((id) => network.machine(shard, id).hasDecayed);
   return configuration && hasLost ? configuration.nextId - 1 : 1;
 }

@@ -1,5 +1,5 @@
 import { batchOf } from "../../../src/core/log/entry-codec.ts";
-import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
 import { hasSlot, type Slots, slotOfLife } from "../../../src/core/log/slot.ts";
 import { type Step, stepKey } from "../../../src/core/log/splits.ts";
@@ -24,15 +24,15 @@ export interface Version {
 }
 
 /**
- * What one group has committed, as a plain model that shares nothing with the storage. The ledger of a new group begins with all
- * of the old group's ledger, unfiltered. So it tells what the new group must answer, whatever its nodes have pulled.
+ * What one shard has committed, as a plain model that shares nothing with the storage. The ledger of a new shard begins with all
+ * of the old shard's ledger, unfiltered. So it tells what the new shard must answer, whatever its nodes have pulled.
  */
 export class Ledger {
-  readonly group: string;
+  readonly shard: string;
   readonly parent: Ledger | null;
-  /** The no-op with which the group was born; 0 for a group of the bootstrap. */
+  /** The no-op with which the shard was born; 0 for a shard of the bootstrap. */
   readonly bornAt: number;
-  /** The group's own entries, by index. */
+  /** The shard's own entries, by index. */
   readonly entries = new Map<number, Entry>();
   last: number;
   readonly #first: Slots;
@@ -41,8 +41,8 @@ export class Ledger {
   readonly #versions: Map<string, readonly Version[]>;
   readonly #names: Map<number, string>;
 
-  constructor(group: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
-    this.group = group;
+  constructor(shard: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
+    this.shard = shard;
     this.parent = parent;
     this.bornAt = parent === null ? 0 : parent.last + 1;
     this.last = this.bornAt;
@@ -56,7 +56,7 @@ export class Ledger {
     return this.#first.from;
   }
 
-  /** The regions of the group's first nodes. */
+  /** The regions of the shard's first nodes. */
   get regions(): readonly string[] {
     return Object.values(this.#firstConfiguration.regions);
   }
@@ -85,22 +85,22 @@ export class Ledger {
 
   /** The index of a step of the split at a slot; null: there is none up to `index`. */
   step(at: number, step: Step, index = this.last): number | null {
-    return this.version(GROUPS_LOG, index)?.documents.get(stepKey(at, step))?.version ?? null;
+    return this.version(SHARDS_LOG, index)?.documents.get(stepKey(at, step))?.version ?? null;
   }
 
   slots(index = this.last): Slots {
-    const keys = [...(this.version(GROUPS_LOG, index)?.documents.keys() ?? [])];
+    const keys = [...(this.version(SHARDS_LOG, index)?.documents.keys() ?? [])];
     const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(/[#:]/)[1]));
     const own = cuts.filter((at) => at > this.from);
     return { from: this.from, until: Math.min(this.#first.until, ...own) };
   }
 
-  /** Whether a slot was among those of the group at its beginning. */
+  /** Whether a slot was among those of the shard at its beginning. */
   beganWith(slot: number): boolean {
     return hasSlot(this.#first, slot);
   }
 
-  /** The slot at which to look for a name, if another group has it; else null. */
+  /** The slot at which to look for a name, if another shard has it; else null. */
   pointer(name: string, index = this.last): number | null {
     const alias = this.version(ALIASES_LOG, index)?.documents.get(name);
     const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
@@ -130,7 +130,7 @@ export class Ledger {
   #before(logged: LogEntry, index: number): Version {
     if (logged.kind !== "create") {
       const before = this.life(logged.log);
-      if (before === null) throw new Error(`entry ${index} of ${this.group} is about no life`);
+      if (before === null) throw new Error(`entry ${index} of ${this.shard} is about no life`);
       return before;
     }
     const { name, state, start, timestamp } = logged;

@@ -45,10 +45,10 @@ export interface Wire {
   ): void;
 }
 
-/** One Durable Object of any group. Its storage, its alarm and its output gate outlive the node in its memory. */
+/** One Durable Object of any shard. Its storage, its alarm and its output gate outlive the node in its memory. */
 export class Machine implements Host {
   readonly ballast = null;
-  readonly group: string;
+  readonly shard: string;
   readonly id: NodeId;
   readonly name: string;
   readonly disk: Disk;
@@ -72,10 +72,10 @@ export class Machine implements Host {
   /** The checks of this step's answers. They wait until the oracle knows what the step has committed. */
   readonly #checks: (() => void)[] = [];
 
-  constructor(group: string, id: NodeId, world: SplitWorld, wire: Wire) {
-    this.group = group;
+  constructor(shard: string, id: NodeId, world: SplitWorld, wire: Wire) {
+    this.shard = shard;
     this.id = id;
-    this.name = `${group}/${id}`;
+    this.name = `${shard}/${id}`;
     this.#world = world;
     this.#wire = wire;
     this.trace = world.trace.lines && ((event) => world.say(() => `${this.name} ${describeEvent(event)}`));
@@ -103,7 +103,7 @@ export class Machine implements Host {
     return this.status?.phase === "started" && this.status.damage === undefined;
   }
 
-  /** Whether it is a node of a new group, and has promised never to be born. */
+  /** Whether it is a node of a new shard, and has promised never to be born. */
   get hasGivenUp(): boolean {
     return this.status?.phase === "prepared" && this.status.isRemoved === true;
   }
@@ -122,7 +122,7 @@ export class Machine implements Host {
     return this.status === null || this.hasGivenUp || this.status.damage !== undefined;
   }
 
-  /** Makes it a node of its group, durably. */
+  /** Makes it a node of its shard, durably. */
   hire(identity: Identity): void {
     this.step((node) => {
       node.prepare(identity);
@@ -245,7 +245,7 @@ export class Machine implements Host {
   }
 
   forward(id: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    this.#call({ cluster: this.group, id, region: "" }, request, timeoutMs, false, answer);
+    this.#call({ cluster: this.shard, id, region: "" }, request, timeoutMs, false, answer);
   }
 
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

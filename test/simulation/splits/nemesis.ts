@@ -1,13 +1,13 @@
-import { groupNameAt } from "../../../src/core/log/slot.ts";
+import { shardNameAt } from "../../../src/core/log/slot.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";
 import type { Operator } from "./operator.ts";
 import type { SplitWorld } from "./world.ts";
 
-/** Random faults are this many times rarer than with one group. Otherwise few splits would get far. */
+/** Random faults are this many times rarer than with one shard. Otherwise few splits would get far. */
 const calm = 2;
 
-/** Causes faults in all groups: at random times, and at the worst moments of a split. */
+/** Causes faults in all shards: at random times, and at the worst moments of a split. */
 export class Nemesis {
   readonly #world: SplitWorld;
   readonly #network: Network;
@@ -49,7 +49,7 @@ export class Nemesis {
         this.#network.hang = null;
       });
     });
-    every(nemesis.bridgeEveryMs, "groups cut apart", () => this.#cut((from, to) => from.group !== to.group));
+    every(nemesis.bridgeEveryMs, "shards cut apart", () => this.#cut((from, to) => from.shard !== to.shard));
     every(clock.jumpEveryMs, "clock jump", () =>
       any().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),
     );
@@ -72,16 +72,16 @@ export class Nemesis {
     const world = this.#world;
     const { random, timeoutMs } = world;
     const { at = 0, regions = [], step } = leader.status?.split ?? {};
-    const heirs = regions.map((_, place) => this.#network.machine(groupNameAt("main", at), place + 1));
-    const peers = this.#network.machines.filter((one) => one.group === leader.group && one !== leader);
+    const heirs = regions.map((_, place) => this.#network.machine(shardNameAt("main", at), place + 1));
+    const peers = this.#network.machines.filter((one) => one.shard === leader.shard && one !== leader);
     const soon = (timeouts: number, act: () => void) =>
       world.scheduler.after(random.float() * timeouts * timeoutMs, act);
     if (world.plan.decay !== null && random.chance(0.5))
       soon(random.pick([0.3, 3]), () => this.#decay(random.pick(heirs)));
     const deeds: Readonly<Record<string, () => void>> = {
       "leader crashed": () => soon(0.2, () => this.#crash(leader)),
-      "leader cut off from its group": () => {
-        this.#cut((from, to) => from.group === to.group && (from === leader || to === leader));
+      "leader cut off from its shard": () => {
+        this.#cut((from, to) => from.shard === to.shard && (from === leader || to === leader));
         // Early alarms make the new nodes pull from one member after the other, while the step is not committed.
         for (const heir of [...heirs, ...heirs, ...heirs]) soon(1, () => heir.step((node) => node.alarm()));
       },

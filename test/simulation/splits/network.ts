@@ -11,7 +11,7 @@ import type { SplitWorld } from "./world.ts";
 /** Whether nothing gets from one machine to another. */
 export type Barrier = (from: Machine, to: Machine) => boolean;
 
-/** The machines of all groups, and the calls between them: late, lost, doubled, replayed or cut off. Null stands for a Worker. */
+/** The machines of all shards, and the calls between them: late, lost, doubled, replayed or cut off. Null stands for a Worker. */
 export class Network implements Wire {
   readonly bucket: Bucket;
   readonly oracle: Oracle;
@@ -26,7 +26,7 @@ export class Network implements Wire {
   constructor(world: SplitWorld) {
     this.#world = world;
     this.bucket = new Bucket(world);
-    this.oracle = new Oracle(world, (group, id) => this.machine(group, id));
+    this.oracle = new Oracle(world, (shard, id) => this.machine(shard, id));
   }
 
   get machines(): readonly Machine[] {
@@ -34,8 +34,8 @@ export class Network implements Wire {
   }
 
   /** As on the platform, an object exists from its first call on. */
-  machine(group: string, id: NodeId): Machine {
-    const machine = this.#machines.get(`${group}/${id}`) ?? new Machine(group, id, this.#world, this);
+  machine(shard: string, id: NodeId): Machine {
+    const machine = this.#machines.get(`${shard}/${id}`) ?? new Machine(shard, id, this.#world, this);
     this.#machines.set(machine.name, machine);
     return machine;
   }
@@ -48,7 +48,7 @@ export class Network implements Wire {
 
   send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
     const { scheduler, plan } = this.#world;
-    const to = this.machine(from.group, id);
+    const to = this.machine(from.shard, id);
     const timer = scheduler.after(plan.network.timeoutMs, failed);
     const respond = (answers: readonly Message[]): void =>
       this.travel(to, from, () => {
@@ -80,11 +80,11 @@ export class Network implements Wire {
     const arrive = (): void =>
       to.request(request, timeoutMs, mayHandOn, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
-        this.travel(to, from, () => settle({ answer, members, groups: node.identity?.groups }));
+        this.travel(to, from, () => settle({ answer, members, shards: node.identity?.shards }));
       });
     const go = (): void => this.travel(from, to, arrive);
-    // The platform never repeats a command. Calls between groups, and to new members, must bear it.
-    if (from !== null && (from.group !== cluster || request.kind === "join")) this.#repeating(go);
+    // The platform never repeats a command. Calls between shards, and to new members, must bear it.
+    if (from !== null && (from.shard !== cluster || request.kind === "join")) this.#repeating(go);
     else go();
   }
 

@@ -16,16 +16,16 @@ import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
 
-/** The operator plans no split beyond this many groups, so that each group still gets a good part of the events. */
-const groupsMax = 5;
+/** The operator plans no split beyond this many shards, so that each shard still gets a good part of the events. */
+const shardsMax = 5;
 
 type Placed = Pick<Identity, "configuration" | "configurationIndex">;
 
-/** Splits groups, cancels splits, moves leaders and changes members. */
+/** Splits shards, cancels splits, moves leaders and changes members. */
 export class Operator {
   readonly #world: SplitWorld;
   readonly #network: Network;
-  /** The groups in which the storage of a node may be lost or damaged, and those that may have too few voters for that. */
+  /** The shards in which the storage of a node may be lost or damaged, and those that may have too few voters for that. */
   readonly #decayed = new Set<string>();
   readonly #shrunk = new Set<string>();
 
@@ -52,15 +52,15 @@ export class Operator {
   }
 
   split(leader: Machine): void {
-    if (this.#network.oracle.ledgers.length < groupsMax) this.#ask(leader, { kind: "split" });
+    if (this.#network.oracle.ledgers.length < shardsMax) this.#ask(leader, { kind: "split" });
   }
 
   cancel(leader: Machine, at: number): void {
     this.#ask(leader, { kind: "split", cancel: at });
   }
 
-  leadersOf(group: string): readonly Machine[] {
-    return this.#leaders.filter((one) => one.group === group);
+  leadersOf(shard: string): readonly Machine[] {
+    return this.#leaders.filter((one) => one.shard === shard);
   }
 
   get #leaders(): readonly Machine[] {
@@ -68,38 +68,38 @@ export class Operator {
   }
 
   /**
-   * Whether a member may lose its storage or have a row damaged: its group has at least three voters, and has replaced all earlier such
-   * members. From then on the operator does not shrink the group.
+   * Whether a member may lose its storage or have a row damaged: its shard has at least three voters, and has replaced all earlier such
+   * members. From then on the operator does not shrink the shard.
    */
-  allowDecay({ group, id, status }: Machine): boolean {
-    if (status === null || status.identity.regions.length < 3 || this.#shrunk.has(group)) return false;
-    const members = membersOf(this.#ledgerOf(group)?.configuration ?? status.configuration);
-    if (!members.includes(id) || members.some((one) => this.#network.machine(group, one).hasDecayed))
+  allowDecay({ shard, id, status }: Machine): boolean {
+    if (status === null || status.identity.regions.length < 3 || this.#shrunk.has(shard)) return false;
+    const members = membersOf(this.#ledgerOf(shard)?.configuration ?? status.configuration);
+    if (!members.includes(id) || members.some((one) => this.#network.machine(shard, one).hasDecayed))
       return false;
-    this.#decayed.add(group);
+    this.#decayed.add(shard);
     return true;
   }
 
   /** Does what `leaveSigns` does: it sets up each first node that is no member and has no storage. */
-  #leaveSigns(group: string, regions: readonly string[], placed: Placed): void {
-    for (const sign of regions.map((_, place) => this.#network.machine(group, place + 1))) {
+  #leaveSigns(shard: string, regions: readonly string[], placed: Placed): void {
+    for (const sign of regions.map((_, place) => this.#network.machine(shard, place + 1))) {
       if (isMember(placed.configuration, sign.id) || sign.status !== null) continue;
       this.#world.marks.count("reached: a sign was left");
-      sign.hire(this.#identity(group, sign.id, regions, placed));
+      sign.hire(this.#identity(shard, sign.id, regions, placed));
     }
   }
 
-  #identity(group: string, id: NodeId, regions: readonly string[], placed: Placed): Identity {
+  #identity(shard: string, id: NodeId, regions: readonly string[], placed: Placed): Identity {
     const { configuration, configurationIndex } = placed;
-    const first = { ...bootstrapIdentity(group, id, regions), ...inIdentity(this.#world.plan.groups) };
+    const first = { ...bootstrapIdentity(shard, id, regions), ...inIdentity(this.#world.plan.shards) };
     return { ...first, region: regions[id - 1] ?? "weur", configuration, configurationIndex };
   }
 
-  #ledgerOf(group: string): Ledger | undefined {
-    return this.#network.oracle.ledgers.find((one) => one.group === group);
+  #ledgerOf(shard: string): Ledger | undefined {
+    return this.#network.oracle.ledgers.find((one) => one.shard === shard);
   }
 
-  /** Replaces a voter, or only adds or removes one. No group shrinks to one voter. */
+  /** Replaces a voter, or only adds or removes one. No shard shrinks to one voter. */
   replace(leader: Machine, old: NodeId): void {
     if (leader.status === null) return;
     const { random } = this.#world;
@@ -107,11 +107,11 @@ export class Operator {
     if (configurationIndex > commitIndex || isJoint(configuration) || configuration.learners.length > 0)
       return;
     const { length } = configuration.voters;
-    const adds = length <= 2 || this.#decayed.has(leader.group) || !random.chance(0.2);
+    const adds = length <= 2 || this.#decayed.has(leader.shard) || !random.chance(0.2);
     const remove = length < 3 || (length === 3 && adds && random.chance(0.1)) ? [] : [old];
     const add = adds ? [{ id: this.#hire(leader.status), region: "weur" }] : [];
-    if (!adds) this.#shrunk.add(leader.group);
-    this.#leaveSigns(leader.group, identity.regions, leader.status);
+    if (!adds) this.#shrunk.add(leader.shard);
+    this.#leaveSigns(leader.shard, identity.regions, leader.status);
     this.#ask(leader, { kind: "members", change: { add, remove, expectedIndex: configurationIndex } });
   }
 
@@ -120,16 +120,16 @@ export class Operator {
    * `setUpEach`. In other runs no node has had the number.
    */
   #hire(status: Status): NodeId {
-    const { cluster: group, regions } = status.identity;
-    const peers = this.#network.machines.filter((one) => one.group === group);
+    const { cluster: shard, regions } = status.identity;
+    const peers = this.#network.machines.filter((one) => one.shard === shard);
     const isTaken = ({ id, status: own }: Machine): boolean =>
-      own !== null && !isSameIdentity(own.identity, this.#identity(group, id, regions, status));
+      own !== null && !isSameIdentity(own.identity, this.#identity(shard, id, regions, status));
     let id = status.configuration.nextId;
     if (!this.#world.plan.hasTurnover) id = Math.max(id, ...peers.map((peer) => peer.id + 1));
-    while (isTaken(this.#network.machine(group, id))) id += 1;
-    const machine = this.#network.machine(group, id);
+    while (isTaken(this.#network.machine(shard, id))) id += 1;
+    const machine = this.#network.machine(shard, id);
     machine.revive();
-    machine.hire(this.#identity(group, id, regions, status));
+    machine.hire(this.#identity(shard, id, regions, status));
     return id;
   }
 

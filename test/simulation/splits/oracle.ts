@@ -1,6 +1,6 @@
-import { ALIASES_LOG, GROUPS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
-import { firstSlotsOf, groupNameAt, groupsMax, hasSlot, slotOf } from "../../../src/core/log/slot.ts";
+import { firstSlotsOf, hasSlot, shardNameAt, shardsMax, slotOf } from "../../../src/core/log/slot.ts";
 import { stepKey } from "../../../src/core/log/splits.ts";
 import type { LogEntry } from "../../../src/core/log/types.ts";
 import { type Identity, initialConfiguration, isMember } from "../../../src/core/raft/configuration.ts";
@@ -15,12 +15,12 @@ import { Ledger, type Version } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { SplitWorld } from "./world.ts";
 
-/** Knows what every group has committed, and checks the invariants of splits after each step of a node. */
+/** Knows what every shard has committed, and checks the invariants of splits after each step of a node. */
 export class Oracle {
-  /** The records that any group has committed. */
+  /** The records that any shard has committed. */
   readonly #records = new Set<number>();
   readonly #world: SplitWorld;
-  readonly #machineOf: (group: string, id: NodeId) => Machine;
+  readonly #machineOf: (shard: string, id: NodeId) => Machine;
   readonly #ledgers = new Map<string, Ledger>();
   /** The nodes that have said that they are born, and those that have said that they never will be. */
   readonly #born = new Set<string>();
@@ -28,12 +28,12 @@ export class Oracle {
   /** Where the log of each node ends. */
   readonly #lastIndexes = new Map<string, number>();
 
-  constructor(world: SplitWorld, machineOf: (group: string, id: NodeId) => Machine) {
+  constructor(world: SplitWorld, machineOf: (shard: string, id: NodeId) => Machine) {
     this.#world = world;
     this.#machineOf = machineOf;
   }
 
-  /** The ledgers of the groups, in the order of their slots. */
+  /** The ledgers of the shards, in the order of their slots. */
   get ledgers(): readonly Ledger[] {
     return [...this.#ledgers.values()].sort((a, b) => a.from - b.from);
   }
@@ -47,7 +47,7 @@ export class Oracle {
   find(name: string): Version | null {
     let slot = slotOf(name);
     for (let hops = 0; ; hops += 1) {
-      require(hops <= groupsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
+      require(hops <= shardsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
       const ledger = this.#owner(slot);
       const next = ledger.pointer(name);
       if (next === null) return ledger.version(name);
@@ -57,7 +57,7 @@ export class Oracle {
 
   /** Notes a request as it arrives. Returns the check of its answer. */
   asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void {
-    const { last = 0 } = this.#ledgers.get(machine.group) ?? {};
+    const { last = 0 } = this.#ledgers.get(machine.shard) ?? {};
     return (answer, readable) => {
       if (answer.kind === "failure" || answer.kind === "found" || answer.kind === "joined") return;
       require(machine.isStarted, "unborn", () => `${machine.name} gives an answer`);
@@ -94,18 +94,18 @@ export class Oracle {
 
   /** A life of a machine knows that the entries up to `index` are committed. */
   committed(machine: Machine, index: number): void {
-    const ledger = this.#ledgers.get(machine.group);
+    const ledger = this.#ledgers.get(machine.shard);
     while (ledger !== undefined && ledger.last < index)
       this.#commit(ledger, entryAt(machine, ledger.last + 1));
   }
 
-  #ledgerOf({ group, name }: Machine): Ledger {
-    const ledger = this.#ledgers.get(group);
+  #ledgerOf({ shard, name }: Machine): Ledger {
+    const ledger = this.#ledgers.get(shard);
     require(ledger !== undefined, "birth", () => `${name} runs, and no split is committed`);
     return ledger;
   }
 
-  /** A new group owns its slots from the step `split` on. */
+  /** A new shard owns its slots from the step `split` on. */
   #owner(slot: number): Ledger {
     return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
   }
@@ -126,24 +126,24 @@ export class Oracle {
   }
 
   #compacted(node: string, index: number, ledger: Ledger): void {
-    for (const { from, group } of this.ledgers.filter(({ parent }) => parent === ledger))
+    for (const { from, shard } of this.ledgers.filter(({ parent }) => parent === ledger))
       require(index <= (ledger.step(from, "split") ?? index) ||
         ledger.step(from, "released") !== null, "rows stay", () =>
-        `${node} has compacted up to ${index}, and ${group} is not released`);
+        `${node} has compacted up to ${index}, and ${shard} is not released`);
   }
 
   #commit(ledger: Ledger, entry: Entry): void {
-    const { group } = ledger;
+    const { shard } = ledger;
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);
     if (entry.kind === "configuration") this.#reconfigured(ledger);
-    this.#world.say(() => `${group} commits ${entry.index}: ${describe(entry, logged, version)}`);
+    this.#world.say(() => `${shard} commits ${entry.index}: ${describe(entry, logged, version)}`);
     if (logged === null || version === null) return;
-    if (logged.kind === "document" && version.name === GROUPS_LOG) this.#stepped(ledger, logged.key);
+    if (logged.kind === "document" && version.name === SHARDS_LOG) this.#stepped(ledger, logged.key);
     if (logged.kind === "document" && version.name === ALIASES_LOG) {
       require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
-        `${group} aliases ${logged.key}`);
+        `${shard} aliases ${logged.key}`);
       this.#world.marks.count("reached: an alias was written");
     }
     if (systemLogs.includes(version.name)) return;
@@ -153,27 +153,27 @@ export class Oracle {
 
   /** A leader replaces a member by itself only if that member is faulty. */
   #reconfigured(ledger: Ledger): void {
-    const { group, configuration } = ledger;
+    const { shard, configuration } = ledger;
     const { replacement, learners, regions } = configuration;
     if (replacement === undefined || !learners.includes(replacement.by)) return;
     const { member, fault, by } = replacement;
     this.#world.marks.count(`reached: a replacement, ${fault}`);
-    require(this.#machineOf(group, member).hasDecayed, "sound nodes stay", () =>
-      `${group} replaces ${member}`);
-    require(regions[by] === regions[member], "replacements", () => `${group}/${by} is in another region`);
+    require(this.#machineOf(shard, member).hasDecayed, "sound nodes stay", () =>
+      `${shard} replaces ${member}`);
+    require(regions[by] === regions[member], "replacements", () => `${shard}/${by} is in another region`);
   }
 
-  /** A group may only delete the logs of other groups, and the old group only once it has released the new one. */
+  /** A shard may only delete the logs of other shards, and the old shard only once it has released the new one. */
   #checkClearing(ledger: Ledger, { kind }: LogEntry, { name, slot, index }: Version): void {
     const heir = this.ledgers.find((one) => one.parent === ledger && one.beganWith(slot));
     const isReleased = heir === undefined || ledger.step(heir.from, "released") !== null;
     require(kind === "delete" && isReleased, "one owner", () =>
-      `${ledger.group} commits ${index}, ${kind} of ${name}, which belongs to ${this.#owner(slot).group}`);
+      `${ledger.shard} commits ${index}, ${kind} of ${name}, which belongs to ${this.#owner(slot).shard}`);
   }
 
   #checkEntry(ledger: Ledger, logged: LogEntry, before: Version | null, version: Version): void {
     const { name, records, state, index } = version;
-    const where = (): string => `entry ${index} of ${ledger.group}, about ${name}`;
+    const where = (): string => `entry ${index} of ${ledger.shard}, about ${name}`;
     for (const record of records.slice(logged.start)) {
       // Commands have no dates here, so a repeated creation can follow a deletion.
       const isNew = (logged.kind === "create" && !state.isAutoCreated) || !this.#records.has(record);
@@ -193,12 +193,12 @@ export class Oracle {
     this.#checkName(name);
   }
 
-  /** Each life of a name that any group owns is the one that a Worker finds. */
+  /** Each life of a name that any shard owns is the one that a Worker finds. */
   #checkName(name: string): void {
     for (const ledger of this.ledgers) {
       const version = ledger.version(name);
       if (version === null || this.#owner(version.slot) !== ledger) continue;
-      require(this.find(name) === version, "names are found", () => `${name} of ${ledger.group} is hidden`);
+      require(this.find(name) === version, "names are found", () => `${name} of ${ledger.shard} is hidden`);
     }
   }
 
@@ -206,30 +206,30 @@ export class Oracle {
     const { marks } = this.#world;
     const [, slot, step] = key.split(/[#:]/);
     const at = Number(slot);
-    const group = groupNameAt("main", at);
-    const heir = this.#ledgers.get(group);
-    const plan = ledger.version(GROUPS_LOG)?.documents.get(stepKey(at, "planned"));
+    const shard = shardNameAt("main", at);
+    const heir = this.#ledgers.get(shard);
+    const plan = ledger.version(SHARDS_LOG)?.documents.get(stepKey(at, "planned"));
     const [regions] = unpack(plan?.value ?? new Uint8Array());
     marks.count(`reached: step ${step}`);
     if (step === "planned") marks.count(`reached: a split by ${this.#world.plan.cause}`);
     if (step === "split" && heir === undefined) {
-      for (const voter of ledger.configuration.voters.map((id) => `${ledger.group}/${id}`))
+      for (const voter of ledger.configuration.voters.map((id) => `${ledger.shard}/${id}`))
         require((this.#lastIndexes.get(voter) ?? 0) >=
           (plan?.version ?? 0), "any survivor knows the plan", () =>
-          `${group} is split off, and ${voter} lacks the plan`);
+          `${shard} is split off, and ${voter} lacks the plan`);
       const slots = { from: at, until: ledger.slots(ledger.last - 1).until };
       const configuration = initialConfiguration(toList(regions).map(toText));
-      this.#ledgers.set(group, new Ledger(group, slots, configuration, ledger));
-      if (ledger.parent !== null) marks.count("reached: a new group split");
+      this.#ledgers.set(shard, new Ledger(shard, slots, configuration, ledger));
+      if (ledger.parent !== null) marks.count("reached: a new shard split");
       for (const name of ledger.names) this.#checkName(name);
     }
     if (heir === undefined) return;
-    require(step !== "cancelled", "one owner", () => `${group} is cancelled after it was split off`);
+    require(step !== "cancelled", "one owner", () => `${shard} is cancelled after it was split off`);
     if (step !== "released") return;
     for (const id of toList(regions).map((_, place) => place + 1)) {
-      if (this.#born.has(`${group}/${id}`)) continue;
+      if (this.#born.has(`${shard}/${id}`)) continue;
       require(!isMember(heir.configuration, id), "rows stay", () =>
-        `${group} is released without node ${id}`);
+        `${shard} is released without node ${id}`);
       marks.count("reached: an unborn node was replaced");
     }
   }

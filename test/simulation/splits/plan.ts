@@ -5,9 +5,9 @@ import { Random } from "../world/random.ts";
 
 /** What a seed decides for a run with splits. An interval of 0 means never. */
 export interface SplitPlan extends Plan {
-  /** The groups of the bootstrap. */
-  readonly groups: number;
-  /** Why groups split. */
+  /** The shards of the bootstrap. */
+  readonly shards: number;
+  /** Why shards split. */
   readonly cause: "hand" | "load" | "storage";
   readonly splitEveryMs: number;
   readonly transferEveryMs: number;
@@ -35,7 +35,7 @@ export function drawSplitPlan(seed: number): SplitPlan {
   return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
 }
 
-/** Takes the faults from the plan for one group, but makes them milder: a split needs calm moments to get anywhere. */
+/** Takes the faults from the plan for one shard, but makes them milder: a split needs calm moments to get anywhere. */
 function drawMildPlan(seed: number): SplitPlan {
   const plan = drawPlan(seed);
   const random = new Random(seed ^ 0x5157);
@@ -59,7 +59,7 @@ function drawMildPlan(seed: number): SplitPlan {
     // A node that nobody calls depends on its alarm alone.
     clock: { ...clock, alarmMissing: 0, alarmLate: clock.alarmLate / 3 },
     clients: { ...clients, loss: clients.loss / 2, thinkMsMax: timeoutMs * random.pick([0.5, 1, 2]) },
-    groups: random.pick([1, 1, 1, 1, 2]),
+    shards: random.pick([1, 1, 1, 1, 2]),
     cause,
     splitEveryMs: cause === "hand" ? every(4) : 0,
     transferEveryMs: random.chance(0.4) ? every(6) : 0,
@@ -85,7 +85,7 @@ function drawOptions(options: NodeOptions, cause: SplitPlan["cause"], random: Ra
     tailEntries: random.pick([1, 3, 10, 10_000]),
     storageBytesMax: cause === "storage" ? 320_000 : Number.MAX_SAFE_INTEGER,
     split: {
-      groupsMax: cause === "hand" ? 1 : 4,
+      shardsMax: cause === "hand" ? 1 : 4,
       writesPerSecond: cause === "load" ? 1 : 1_000_000,
       afterMs: electionTimeoutMs * (cause === "hand" ? random.pick([8, 30]) : 4),
     },

@@ -139,7 +139,7 @@ describe.each(regions.flatMap((region) => kinds.map((kind) => [kind, region] as 
   },
 );
 
-test.each(kinds)("with sixteen groups, a new isolate in a hung region waits for its %s only once", (kind) =>
+test.each(kinds)("with sixteen shards, a new isolate in a hung region waits for its %s only once", (kind) =>
   inRegions("weur", 16, async (network) => {
     const client = await clientIn(network, kind, "awake, in a new isolate");
     network.hang = { region: "weur", way: "both" };

@@ -35,7 +35,7 @@ export class Regions extends Network {
   }
 
   override send(...[from, id, messages, failed]: Parameters<Network["send"]>): void {
-    if (this.#fails(from, this.machine(from.group, id))) this.world.scheduler.after(1, failed);
+    if (this.#fails(from, this.machine(from.shard, id))) this.world.scheduler.after(1, failed);
     else super.send(from, id, messages, failed);
   }
 
@@ -63,17 +63,17 @@ export class Regions extends Network {
   }
 }
 
-/** Plays a scene in simulated time, on groups of three nodes with the timing of production. Their leaders are in wnam. */
+/** Plays a scene in simulated time, on shards of three nodes with the timing of production. Their leaders are in wnam. */
 export async function inRegions(
   client: Region,
-  groups: number,
+  shards: number,
   scene: (network: Regions) => Promise<void>,
 ): Promise<void> {
   const drawn = drawSplitPlan(1);
   const options = optionsFrom({ PLAN: "paid", LEADER_REGIONS: "wnam", FOLLOW_WRITERS: "off" });
   const world = new SplitWorld(1, false, {
     ...drawn,
-    ...{ options, groups, regions, nodes: regions.length, hasRelays: false, decay: null },
+    ...{ options, shards, regions, nodes: regions.length, hasRelays: false, decay: null },
     network: { ...drawn.network, timeoutMs: options.electionTimeoutMs },
     disk: { ...drawn.disk, syncMsMin: 1, syncMsMax: 1 },
     clock: { ...drawn.clock, drift: 0, alarmLostAfterMs: 2_000 },

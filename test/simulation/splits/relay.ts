@@ -32,7 +32,7 @@ export class Relay {
     const { random, timeoutMs } = this.#world;
     while (!this.#world.healed) {
       const ledger = random.pick(this.#network.oracle.ledgers);
-      const voters = ledger.configuration.voters.map((id) => this.#network.machine(ledger.group, id));
+      const voters = ledger.configuration.voters.map((id) => this.#network.machine(ledger.shard, id));
       const sender = voters.find(({ compactsEarly }) => compactsEarly);
       const others = voters.filter((one) => one !== sender);
       if (sender !== undefined && others.length > 1) await this.#relay(ledger, sender, random.pick(others));
@@ -82,7 +82,7 @@ export class Relay {
   #leads(machine: Machine): Promise<boolean> {
     return this.#until(() => {
       if (machine.status?.role === "leader") return true;
-      for (const leader of this.#operator.leadersOf(machine.group))
+      for (const leader of this.#operator.leadersOf(machine.shard))
         this.#operator.transfer(leader, machine.id);
       return false;
     }, 1);

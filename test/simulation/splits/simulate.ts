@@ -1,5 +1,5 @@
 import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import { clusterOf, groupsOf, inIdentity } from "../../../src/routing/cluster.ts";
+import { clusterOf, inIdentity, shardsOf } from "../../../src/routing/cluster.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
@@ -14,7 +14,7 @@ import { Relay } from "./relay.ts";
 import { Turnover } from "./turnover.ts";
 import { SplitWorld } from "./world.ts";
 
-/** Runs a cluster whose groups split, with its clients and faults, for about `events` events. Then heals it and judges. */
+/** Runs a cluster whose shards split, with its clients and faults, for about `events` events. Then heals it and judges. */
 export async function simulateSplits(seed: number, events: number, readable = false): Promise<Run> {
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);
@@ -36,13 +36,13 @@ export async function simulateSplits(seed: number, events: number, readable = fa
   return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, marks: marks.counts };
 }
 
-/** Sets up the nodes of the first groups. */
+/** Sets up the nodes of the first shards. */
 export function bootstrap(world: SplitWorld, network: Network): void {
-  const { regions, groups } = world.plan;
-  for (const { name, members } of groupsOf(clusterOf("main", regions, groups))) {
+  const { regions, shards } = world.plan;
+  for (const { name, members } of shardsOf(clusterOf("main", regions, shards))) {
     const identities = members.map(({ id }) => ({
       ...bootstrapIdentity(name, id, regions),
-      ...inIdentity(groups),
+      ...inIdentity(shards),
     }));
     for (const identity of identities) {
       if (identity.id === 1) network.oracle.bootstrap(identity);

@@ -30,7 +30,7 @@ export class Turnover {
       const ledger = world.random.pick(this.#network.oracle.ledgers);
       if (ledger.configuration.voters.length >= 3) await this.#leaveBehind(ledger);
       else
-        for (const leader of this.#operator.leadersOf(ledger.group))
+        for (const leader of this.#operator.leadersOf(ledger.shard))
           this.#operator.replace(leader, leader.id);
     }
   }
@@ -38,8 +38,8 @@ export class Turnover {
   /** A voter misses some changes. Then it is replaced. At its return it reaches the former members first. */
   async #leaveBehind(ledger: Ledger): Promise<void> {
     const { random } = this.#world;
-    const { group } = ledger;
-    const away = this.#network.machine(group, random.pick(ledger.configuration.voters));
+    const { shard } = ledger;
+    const away = this.#network.machine(shard, random.pick(ledger.configuration.voters));
     let isBack = false;
     const isFar = (one: Machine): boolean => !isBack || isMember(ledger.configuration, one.id);
     const barrier: Barrier = (from, to) => (from === away && isFar(to)) || (to === away && isFar(from));
@@ -58,23 +58,23 @@ export class Turnover {
 
   async #replace(ledger: Ledger, id: NodeId): Promise<void> {
     for (let tries = 0; tries < 12 && !this.#world.healed && isMember(ledger.configuration, id); tries += 1) {
-      for (const leader of this.#operator.leadersOf(ledger.group)) this.#operator.replace(leader, id);
+      for (const leader of this.#operator.leadersOf(ledger.shard)) this.#operator.replace(leader, id);
       await this.#pause(1);
     }
     this.#wipeFormer();
   }
 
   /**
-   * Strikes nodes that were removed, and signs. Their objects can be called again afterwards. A group is spared while
+   * Strikes nodes that were removed, and signs. Their objects can be called again afterwards. A shard is spared while
    * a new node pulls from it: if all its sources are gone, such a node never hears of a cancellation.
    */
   #wipeFormer(): void {
     const { machines, oracle } = this.#network;
     const pullers = machines.filter((one) => !one.isStarted && !one.isDead);
     for (const ledger of oracle.ledgers) {
-      const { group, configuration } = ledger;
-      if (pullers.some(({ status }) => status?.identity.origin?.group === group)) continue;
-      for (const machine of machines.filter((one) => one.group === group && one.isStarted)) {
+      const { shard, configuration } = ledger;
+      if (pullers.some(({ status }) => status?.identity.origin?.shard === shard)) continue;
+      for (const machine of machines.filter((one) => one.shard === shard && one.isStarted)) {
         const { id } = machine;
         const isFormer = !isMember(configuration, id) && id < configuration.nextId;
         if (!isFormer || !this.#isFoundWithout(machine, ledger)) continue;
@@ -85,11 +85,11 @@ export class Turnover {
     }
   }
 
-  /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a group whose last pointer is gone. */
-  #isFoundWithout(gone: Machine, { group, regions, configuration, configurationIndex }: Ledger): boolean {
+  /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a shard whose last pointer is gone. */
+  #isFoundWithout(gone: Machine, { shard, regions, configuration, configurationIndex }: Ledger): boolean {
     const known = new Set(regions.map((_, place) => place + 1));
     for (const id of known) {
-      const one = this.#network.machine(group, id);
+      const one = this.#network.machine(shard, id);
       if (one === gone || one.status?.phase !== "started") continue;
       for (const member of votersOf(one.status.configuration)) known.add(member);
       // A leader that is away may have missed the last changes.

@@ -192,7 +192,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     requestsMax: random.pick([1, 3, 1_000, 1_000, 1_000]),
     tenantShare: 0.25,
     readersMax: random.pick([1, 1_000, 1_000]),
-    split: { groupsMax: 1, writesPerSecond: 1, afterMs: 1 },
+    split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),
     writers: {

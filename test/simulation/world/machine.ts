@@ -222,9 +222,9 @@ export class Machine implements Host {
     };
   }
 
-  /** There is only one group here. */
+  /** There is only one shard here. */
   ask({ cluster }: NodeAddress): void {
-    throw new Error(`there is no group ${cluster}`);
+    throw new Error(`there is no shard ${cluster}`);
   }
 
   /** The simulated witness misses all changes of members. */

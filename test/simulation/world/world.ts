@@ -18,5 +18,5 @@ export interface World {
   quietUntil: number;
 }
 
-/** The world without the oracle of one group. The simulation of splits has its own. */
+/** The world without the oracle of one shard. The simulation of splits has its own. */
 export type Surroundings = Omit<World, "oracle">;

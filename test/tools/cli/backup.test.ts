@@ -377,13 +377,13 @@ describe("a backup", () => {
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("--subscriptions") });
   });
 
-  test("of four groups is restored into a cluster with two", async () => {
+  test("of four shards is restored into a cluster with two", async () => {
     const [from, into] = await Promise.all([
-      another({ CLUSTER: "four", GROUPS: "4" }),
-      another({ GROUPS: "2" }),
+      another({ CLUSTER: "four", SHARDS: "4" }),
+      another({ SHARDS: "2" }),
     ]);
     const [four, two] = [from.client, into.client];
-    // The source and its fork have names of different groups, in both clusters.
+    // The source and its fork have names of different shards, in both clusters.
     const [source, fork] = ["north", "south"];
     await four.log(source).create();
     await four.log(source).append([{ data: "one" }, { data: "two" }]);
@@ -396,7 +396,7 @@ describe("a backup", () => {
     const { index } = await four.log(fork).append({ data: "three" });
     await four.log(source).delete();
     const later = await run("backup", files[1], "--since", files[0], ...from.at, "--json");
-    expect(JSON.parse(later)).toMatchObject({ cluster: "four", groups: 4 });
+    expect(JSON.parse(later)).toMatchObject({ cluster: "four", shards: 4 });
     await run("restore", ...files, ...into.at, "--subscriptions");
     expect(await exported(fork, into.url)).toBe(await exported(fork, from.url));
     await expect(two.log(source).describe()).rejects.toThrow("log-gone");

@@ -37,7 +37,7 @@ async function salvageFrom(answers: (readonly Part[])[]) {
 
 test("a salvage begins again if its survivor may have replaced entries", async () => {
   const { stdout, directory } = await salvageFrom([[head(1), rows(9)], [head(2)], [head(2), rows(4), end]]);
-  expect(JSON.parse(stdout).salvaged).toEqual([{ group: "0", from: 3, index: 4, losses: [], gaps: [] }]);
+  expect(JSON.parse(stdout).salvaged).toEqual([{ shard: "0", from: 3, index: 4, losses: [], gaps: [] }]);
   expect(readdirSync(directory)).toEqual(["file"]);
 });
 

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { lockDataDirectory } from "../../../src/tools/local/data-lock.ts";
 
-test("a data directory keeps the number of groups with which it first served", () => {
-  const directory = mkdtempSync(join(tmpdir(), "timberline-groups-"));
+test("a data directory keeps the number of shards with which it first served", () => {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-shards-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const start = (groups: number | undefined, serves: boolean): number => {
-    const data = lockDataDirectory(directory, null, groups);
+  const start = (shards: number | undefined, serves: boolean): number => {
+    const data = lockDataDirectory(directory, null, shards);
     if (serves) data.keep("http://127.0.0.1:8787");
     data.unlock();
-    return data.groups;
+    return data.shards;
   };
   expect([start(8, false), start(4, true), start(undefined, true), start(2, true)]).toEqual([8, 4, 4, 4]);
 });

@@ -41,14 +41,14 @@ import { FakeMembership, membersOfPlaced, type Placed, peersOf } from "./fake-me
 export type Fault = FailureReason | "lost-before" | "lost-after";
 
 interface Ask {
-  readonly group: string;
+  readonly shard: string;
   readonly node: number;
   readonly request: Request;
   readonly options: AskOptions;
 }
 
 interface Opened {
-  readonly group: string;
+  readonly shard: string;
   readonly node: number;
   readonly opening: SocketOpening;
   readonly socket: FakeSocket;
@@ -91,7 +91,7 @@ export class FakeNodes implements Nodes {
   readonly membership = new FakeMembership();
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
-  /** What the witness of each group has. */
+  /** What the witness of each shard has. */
   readonly witnessed = new Map<string, Witnessed>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
@@ -103,15 +103,15 @@ export class FakeNodes implements Nodes {
   ): Promise<Reply<AnswerOf<R>>> {
     this.#reach(address);
     const isProbe = request.kind === "leader";
-    (isProbe ? this.probed : this.asked).push({ group: address.cluster, node: address.id, request, options });
+    (isProbe ? this.probed : this.asked).push({ shard: address.cluster, node: address.id, request, options });
     const fault = isProbe ? undefined : this.faults.get(nameOf(address))?.shift();
     if (fault === "lost-before") throw new TransportError("lost");
     const leader = this.leaders.get(address.cluster) ?? null;
     const failed = fault !== undefined && fault !== "lost-after";
     const answer = failed ? failure(fault, leader) : this.#answer(address, request, options, leader);
     if (fault === "lost-after") throw new TransportError("lost");
-    const groups = this.#nodes.get(nameOf(address))?.identity.groups;
-    return { answer: answerTo(request, answer), members: this.#membersAfter(address, options), groups };
+    const shards = this.#nodes.get(nameOf(address))?.identity.shards;
+    return { answer: answerTo(request, answer), members: this.#membersAfter(address, options), shards };
   }
 
   async status(address: NodeAddress): Promise<Status | null> {
@@ -180,7 +180,7 @@ export class FakeNodes implements Nodes {
     const socket = new FakeSocket();
     const fault = this.socketFaults.get(nameOf(address));
     if (fault !== undefined) return new Response("no", { status: fault });
-    this.sockets.push({ group: address.cluster, node: address.id, opening: decodeOpening(opening), socket });
+    this.sockets.push({ shard: address.cluster, node: address.id, opening: decodeOpening(opening), socket });
     // Node's own takes no such status.
     return Object.defineProperties(new Response(null), {
       status: { value: 101 },

@@ -5,14 +5,14 @@ import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf, lacksMajority } from "../../../client/wording/health.ts";
 import { size } from "../../../client/wording/text.ts";
 import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
-import { decodePart, type Part, Position, type WholeGroup } from "../../../core/backup/parts.ts";
+import { decodePart, type Part, Position, type WholeShard } from "../../../core/backup/parts.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { connect, glanceAt, type Target } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
-import { groupsIn, momentOf, timeOf } from "./parts-in.ts";
+import { momentOf, shardsIn, timeOf } from "./parts-in.ts";
 import { type Report, reportOn } from "./salvage.ts";
 
 export interface BackupOptions {
@@ -33,9 +33,9 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
     throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
-    const earlier = since === undefined ? [] : await groupsIn(since);
-    const groups = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
-    await tell(path, groups, salvage && (await reportOn(path)));
+    const earlier = since === undefined ? [] : await shardsIn(since);
+    const shards = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
+    await tell(path, shards, salvage && (await reportOn(path)));
   } finally {
     lock.close();
     // Remove the lock file only once the backup is complete: another process may have it open.
@@ -44,7 +44,7 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
 }
 
 /** Downloads into a file, and closes it. */
-function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeGroup[]> {
+function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeShard[]> {
   const { connection, target } = connect();
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
   const fetchAll = (onProgress: Progress) => download(connection, file, { salvage, onProgress, onLost });
@@ -53,10 +53,10 @@ function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeGroup[]
 
 const isOther = (error: unknown): boolean => error instanceof BackupError && error.fault === "other";
 
-async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promise<readonly WholeGroup[]> {
+async function writeBackup(path: string, earlier: readonly WholeShard[]): Promise<readonly WholeShard[]> {
   const partial = `${path}.partial`;
   const file = await BackupFile.open(partial, earlier);
-  const groups = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
+  const shards = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
     const { isEmpty, head } = file.position;
     if (isEmpty) await rm(partial, { force: true });
     if (!isOther(error)) throw error;
@@ -64,34 +64,34 @@ async function writeBackup(path: string, earlier: readonly WholeGroup[]): Promis
     throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
   });
   await rename(partial, path);
-  return groups;
+  return shards;
 }
 
-/** How often a salvage begins, if the source of a group changes while it is read. */
+/** How often a salvage begins, if the source of a shard changes while it is read. */
 const salvagesMax = 3;
 
-/** A salvage never continues an earlier run, because its groups would lack all that came since. */
-async function writeSalvage(path: string): Promise<readonly WholeGroup[]> {
+/** A salvage never continues an earlier run, because its shards would lack all that came since. */
+async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
   const partial = `${path}.salvaging`;
   for (let attempt = 1; attempt <= salvagesMax; attempt += 1) {
     await rm(partial, { force: true });
     try {
-      const groups = await fill(await BackupFile.open(partial, []), true);
+      const shards = await fill(await BackupFile.open(partial, []), true);
       await rename(partial, path);
-      return groups;
+      return shards;
     } catch (error) {
       if (!isOther(error)) throw error;
-      say("A group got another leader or survivor while it was read.");
+      say("A shard got another leader or survivor while it was read.");
     }
   }
   throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
 }
 
-async function tell(path: string, groups: readonly WholeGroup[], report: Report | undefined): Promise<void> {
+async function tell(path: string, shards: readonly WholeShard[], report: Report | undefined): Promise<void> {
   const { size: bytes } = await stat(path);
-  const cluster = groups[0]?.head.cluster;
-  const done = { file: path, cluster, ...momentOf(groups), bytes, ...report?.facts };
-  const text = `${path} has ${cluster} as of ${timeOf(groups)} (${size(bytes)}).`;
+  const cluster = shards[0]?.head.cluster;
+  const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };
+  const text = `${path} has ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
   await answer(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
@@ -112,13 +112,13 @@ export class BackupFile implements Destination {
   readonly #file: FileHandle;
   readonly position: Position;
 
-  private constructor(file: FileHandle, earlier: readonly WholeGroup[]) {
+  private constructor(file: FileHandle, earlier: readonly WholeShard[]) {
     this.#file = file;
     this.position = new Position(earlier);
   }
 
   /** Opens a file to go on after its last whole part, or begins a new one. Throws `Failure` if the file is not a backup. */
-  static async open(path: string, earlier: readonly WholeGroup[]): Promise<BackupFile> {
+  static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
     const file = new BackupFile(handle, earlier);
@@ -148,7 +148,7 @@ export class BackupFile implements Destination {
         }
         if (!position.isNext(part)) break;
         if (part.kind === "head" && !position.continuesEarlier(part)) throw new Failure(otherCluster);
-        // An end at the end of the file is asked for again, so that its group confirms that this is the same cluster.
+        // An end at the end of the file is asked for again, so that its shard confirms that this is the same cluster.
         end = part.kind === "end" ? part : null;
         if (end === null) position.pass(part);
         read += frame(payload).length;

@@ -1,15 +1,15 @@
 import { createReadStream } from "node:fs";
 import { time } from "../../../client/wording/text.ts";
 import { BackupError } from "../../../core/backup/frames.ts";
-import { type Part, Position, partsOf, type WholeGroup } from "../../../core/backup/parts.ts";
+import { type Part, Position, partsOf, type WholeShard } from "../../../core/backup/parts.ts";
 import { Failure } from "../failure.ts";
 
 /**
- * The parts of a backup, which may be in several files: in each file, each group continues where it ends in the previous file. All
+ * The parts of a backup, which may be in several files: in each file, each shard continues where it ends in the previous file. All
  * files must be complete. Throws `Failure`, which names the file.
  */
 export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
-  let earlier: readonly WholeGroup[] = [];
+  let earlier: readonly WholeShard[] = [];
   for (const path of paths) {
     const position: Position = new Position(earlier);
     for await (const part of partsOfFile(path, position)) {
@@ -19,26 +19,26 @@ export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
         );
       yield part;
     }
-    earlier = position.groups;
+    earlier = position.shards;
   }
 }
 
 /** Reads a whole file. Throws `Failure`. */
-export async function groupsIn(path: string): Promise<readonly WholeGroup[]> {
+export async function shardsIn(path: string): Promise<readonly WholeShard[]> {
   const position = new Position(null);
   for await (const _ of partsOfFile(path, position));
-  return position.groups;
+  return position.shards;
 }
 
-/** The moment of a backup, for its JSON. Of several groups, `at` is the moment of the first and oldest. */
-export function momentOf(groups: readonly WholeGroup[]) {
-  const { index = 0, at = 0 } = groups[0]?.end ?? {};
-  return groups.length === 1 ? { index, at } : { groups: groups.length, at };
+/** The moment of a backup, for its JSON. Of several shards, `at` is the moment of the first and oldest. */
+export function momentOf(shards: readonly WholeShard[]) {
+  const { index = 0, at = 0 } = shards[0]?.end ?? {};
+  return shards.length === 1 ? { index, at } : { shards: shards.length, at };
 }
 
-/** The time of a backup as a text: from its first group to its last, and not after `until`, ms since the epoch. */
-export function timeOf(groups: readonly WholeGroup[], until = Number.POSITIVE_INFINITY): string {
-  const times = groups.map(({ end }) => time(Math.min(end.at, until)));
+/** The time of a backup as a text: from its first shard to its last, and not after `until`, ms since the epoch. */
+export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_INFINITY): string {
+  const times = shards.map(({ end }) => time(Math.min(end.at, until)));
   return [...new Set([times[0], times.at(-1)])].join(" to ");
 }
 

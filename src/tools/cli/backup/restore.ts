@@ -6,7 +6,7 @@ import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../.
 import type { FoundLog } from "../../../core/backup/found-logs.ts";
 import { type Moment, theEnd } from "../../../core/backup/moment.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
-import { groupIdOf } from "../../../core/log/slot.ts";
+import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { matchesGlob } from "../../../protocol/subscriptions/glob.ts";
 import {
@@ -39,8 +39,8 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
     throw misuse("--subscriptions is for the whole cluster, and not for --log.");
   for (const path of paths) await assertLasting(path);
   const contents = await contentsOf(partsIn(paths), until);
-  if (Number.isFinite(until.index) && contents.groups.length > 1 && log === undefined)
-    throw misuse("Each group of this backup has its own indexes. Give --until a time, or name a --log.");
+  if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
+    throw misuse("Each shard of this backup has its own indexes. Give --until a time, or name a --log.");
   const files = paths.join(" with ");
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null)
@@ -79,19 +79,19 @@ function lastingNames({ targets }: Selection, keepsAll: boolean): readonly strin
 }
 
 /** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
-function nameOf({ cluster, groups }: Contents, { index, time: last }: Moment): string {
+function nameOf({ cluster, shards }: Contents, { index, time: last }: Moment): string {
   const moment = [index, last].filter(Number.isFinite).join("");
-  const entries = groups.reduce((sum, { end }) => sum + end.index, 0);
-  return `${cluster}@${entries}/${groups.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
+  const entries = shards.reduce((sum, { end }) => sum + end.index, 0);
+  return `${cluster}@${entries}/${shards.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
 }
 
-function summaryOf({ cluster, groups, subscriptions }: Contents, { targets }: Selection) {
+function summaryOf({ cluster, shards, subscriptions }: Contents, { targets }: Selection) {
   const logs = targets.filter(({ log }) => !log.deleted);
   const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
   const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
-  const lost = groups
+  const lost = shards
     .filter(({ head }) => head.salvagedFrom === "nobody")
-    .map(({ head }) => groupIdOf(head.cluster));
+    .map(({ head }) => shardIdOf(head.cluster));
   const facts = {
     logs: logs.length,
     records,
@@ -99,7 +99,7 @@ function summaryOf({ cluster, groups, subscriptions }: Contents, { targets }: Se
     ...(lost.length > 0 && { lost }),
     subscriptions: [...subscriptions.keys()],
   };
-  return { cluster, ...momentOf(groups), ...facts };
+  return { cluster, ...momentOf(shards), ...facts };
 }
 
 type Summary = ReturnType<typeof summaryOf>;
@@ -108,8 +108,8 @@ const restoredText = (name: string, { incomplete, lost }: Summary): string =>
   incomplete.length === 0 && !lost ? `${name} has it all.` : `${name} has all that the backup has.`;
 
 /** The moment as of which a backup is restored. */
-const momentText = ({ index, time: last }: Moment, { groups }: Contents): string =>
-  Number.isFinite(index) ? `index ${index}` : timeOf(groups, last);
+const momentText = ({ index, time: last }: Moment, { shards }: Contents): string =>
+  Number.isFinite(index) ? `index ${index}` : timeOf(shards, last);
 
 function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: string): string {
   const lines = [
@@ -117,7 +117,7 @@ function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: s
     incomplete.length > 0 &&
       `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
     lost &&
-      `The salvage lacks all logs of group ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
+      `The salvage lacks all logs of shard ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
   ];
   return lines.filter(Boolean).join("\n");
 }
@@ -126,7 +126,7 @@ function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: s
 function hiddenText({ targets }: Selection): string {
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   if (hidden.length === 0) return "";
-  return `\nThese logs get a second name, because another group had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
+  return `\nThese logs get a second name, because another shard had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
 }
 
 /** Names the logs of a salvage that lose the records before a gap. */

@@ -15,7 +15,7 @@ const bytesMax = 524_288;
 /** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
 const [fullMs, fullPauseMs] = [60_000, 500];
 
-/** The answer of a cluster with several groups that has done only the first steps of a request. */
+/** The answer of a cluster with several shards that has done only the first steps of a request. */
 interface PartlyDone {
   readonly done: number;
 }
@@ -124,5 +124,5 @@ async function* logsThere(timberline: Timberline, only: string | null): AsyncGen
 
 function inTheWayText(name: string, only: string | null): string {
   if (only !== null) return `Nothing was done: there is a log ${name} already. Choose another name.`;
-  return `Nothing was done: the cluster has a log ${name} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one group, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
+  return `Nothing was done: the cluster has a log ${name} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
 }

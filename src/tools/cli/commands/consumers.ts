@@ -2,13 +2,13 @@ import type { ConsumerState } from "../../../client/consumer.ts";
 import type { Log } from "../../../client/log.ts";
 import { trimmedText } from "../../../client/wording/settings.ts";
 import { time } from "../../../client/wording/text.ts";
-import { argument, command, group, log, option, whole, yes } from "../command.ts";
+import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { answer, confirm, say, table } from "../output.ts";
 
 const name = argument("<consumer>", "the name of the consumer");
 
-export const consumers = group(
+export const consumers = commandSet(
   "Show and move the consumers of a log: the positions that its workers share.",
   {
     ls: command({

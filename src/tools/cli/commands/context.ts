@@ -1,11 +1,11 @@
-import { argument, command, globalOptions, group, option, secretFrom } from "../command.ts";
+import { argument, command, commandSet, globalOptions, option, secretFrom } from "../command.ts";
 import { type Contexts, contextNamed, readContexts, writeContexts } from "../connect.ts";
 import { misuse } from "../failure.ts";
 import { answer, table } from "../output.ts";
 
 const saved = argument("<name>", "one of `context ls`");
 
-export const context = group("Save clusters under names, and choose among them.", {
+export const context = commandSet("Save clusters under names, and choose among them.", {
   add: command({
     about: "Save the cluster of --url, and use it from now on.",
     example: "prod --url https://log.example --token-stdin < token.txt",

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
-import { argument, command, groupCount, name, option, whole } from "../command.ts";
+import { argument, command, name, option, shardCount, whole } from "../command.ts";
 import { localData, projectFolder, targetOf } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
 import { answer, quoted, say } from "../output.ts";
@@ -20,10 +20,10 @@ export const dev = command({
     ),
     data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
     nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["3", "5"]),
-    groups: option(
-      "--groups <N>",
-      "how many Raft groups share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
-      groupCount,
+    shards: option(
+      "--shards <N>",
+      "how many shards share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
+      shardCount,
     ),
     distant: option(
       "--distant",
@@ -39,7 +39,7 @@ export const dev = command({
       variable,
     ),
   },
-  async run({ port = null, data, nodes, groups, distant, auth = false, vars: given = {} }) {
+  async run({ port = null, data, nodes, shards, distant, auth = false, vars: given = {} }) {
     const own = data === localData ? ownDevCommand(projectFolder()) : null;
     if (own !== null)
       throw new Failure(
@@ -47,7 +47,7 @@ export const dev = command({
       );
     const vars: Vars = {
       ...given,
-      ...(groups && { GROUPS: String(groups) }),
+      ...(shards && { SHARDS: String(shards) }),
       ...(distant && { DISTANT: "on" }),
     };
     if (auth && vars.ADMIN_TOKEN !== undefined)
@@ -82,7 +82,7 @@ function variable(text: string, others: Vars = {}): Vars {
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
   // The data directory keeps this number, so a wrong one must not get there.
-  if (name === "GROUPS") groupCount(value);
+  if (name === "SHARDS") shardCount(value);
   return { ...others, [name]: value };
 }
 

@@ -1,7 +1,7 @@
 import type { LogCreated, LogDescription, LogSettings, Retention } from "../../../client/log-description.ts";
 import { archiveText, retentionText, signedPermissions } from "../../../client/wording/settings.ts";
 import { distance, exactSpan, size, time } from "../../../client/wording/text.ts";
-import { argument, command, duration, group, instant, log, option, whole, yes } from "../command.ts";
+import { argument, command, commandSet, duration, instant, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure, misuse } from "../failure.ts";
 import { answer, confirm, pairs, say } from "../output.ts";
@@ -9,7 +9,7 @@ import { answer, confirm, pairs, say } from "../output.ts";
 const seconds = (text: string): number => Math.ceil(duration(text) / 1_000);
 const lowerCase = (text: string): string => text.toLowerCase();
 
-export const logs = group("List, create, change and delete logs.", {
+export const logs = commandSet("List, create, change and delete logs.", {
   ls: command({
     about: "List logs by name, by size or by last change. On a terminal, public logs are marked.",
     example: "orders/",

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { readFile } from "node:fs/promises";
 import { logPath } from "../../../client/connection.ts";
 import type { SnapshotSaved } from "../../../client/log.ts";
-import { argument, command, group, log, option, whole, yes } from "../command.ts";
+import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
 import { assertFile } from "../files/inputs.ts";
@@ -10,7 +10,7 @@ import { answer, confirm } from "../output.ts";
 
 const contentTypes = { json: "application/json", text: "text/plain", bytes: "application/octet-stream" };
 
-export const snapshot = group("Save or delete the snapshot of a log. `read --from snapshot` shows it.", {
+export const snapshot = commandSet("Save or delete the snapshot of a log. `read --from snapshot` shows it.", {
   save: command({
     about: "Save the state that the records before a sequence number result in.",
     example: "cart 1000 cart.json --trim",

@@ -1,13 +1,13 @@
 import { setTimeout } from "node:timers/promises";
-import type { ClusterMember, ClusterStatus, GroupSummary } from "../../../client/cluster-status.ts";
+import type { ClusterMember, ClusterStatus, ShardSummary } from "../../../client/cluster-status.ts";
 import { isProblem } from "../../../client/errors.ts";
 import { unreachable, workerLimitIn } from "../../../client/failure.ts";
 import {
-  groupFacts,
-  groupsIn,
   type Health,
   healthOf,
   replacementText,
+  shardFacts,
+  shardsIn,
   storageShare,
   worstIn,
 } from "../../../client/wording/health.ts";
@@ -20,7 +20,7 @@ import {
 import { progressIn } from "../../../client/wording/splits.ts";
 import { span } from "../../../client/wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
-import { command, globalOptions, groupOption, option } from "../command.ts";
+import { command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
 import { exitCodes, Failure, sentenceOf } from "../failure.ts";
 import { answer, styled, table } from "../output.ts";
@@ -33,17 +33,17 @@ const colours = { well: "green", warning: "yellow", down: "red" } as const;
 export const status = command({
   about: "Show the nodes of a cluster, and what needs attention.",
   example: "--watch",
-  takes: { watch: option("-w, --watch", "show it again each second"), group: groupOption },
-  async run({ watch, group }) {
+  takes: { watch: option("-w, --watch", "show it again each second"), shard: shardOption },
+  async run({ watch, shard }) {
     const cluster = connect().timberline.cluster();
     let before: { readonly index: number; readonly at: number } | null = null;
     for (;;) {
-      const status = await cluster.status({ group });
-      const index = groupsIn(status).reduce((sum, { commitIndex }) => sum + commitIndex, 0);
+      const status = await cluster.status({ shard });
+      const index = shardsIn(status).reduce((sum, { commitIndex }) => sum + commitIndex, 0);
       const now = { index, at: performance.now() };
       const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
       if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
-      await answer(status, () => withSplits(statusText(status, rate), groupsIn(status)));
+      await answer(status, () => withSplits(statusText(status, rate), shardsIn(status)));
       if (!watch) return;
       before = now;
       await setTimeout(everyMs);
@@ -51,17 +51,17 @@ export const status = command({
   },
 });
 
-/** A text, followed by the splits that are under way in these groups. */
-export const withSplits = (text: string, groups: readonly GroupSummary[]): string =>
-  [text, ...progressIn(groups)].join("\n\n");
+/** A text, followed by the splits that are under way in these shards. */
+export const withSplits = (text: string, shards: readonly ShardSummary[]): string =>
+  [text, ...progressIn(shards)].join("\n\n");
 
-/** A table of groups. */
-export function groupsText(groups: readonly GroupSummary[]): string {
-  const rows = groups.map((group) => {
-    const { level, leader, state, storage, silent } = groupFacts(group);
-    return [group.id, leader, group.term, styled(colours[level], state), storage, silent];
+/** A table of shards. */
+export function shardsText(shards: readonly ShardSummary[]): string {
+  const rows = shards.map((shard) => {
+    const { level, leader, state, storage, silent } = shardFacts(shard);
+    return [shard.id, leader, shard.term, styled(colours[level], state), storage, silent];
   });
-  return table(["group", "leader", "term", "state", "storage", "nodes down"], rows);
+  return table(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
 }
 
 /** A status for people. `rate`: committed batches a second. */
@@ -71,8 +71,8 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const where = status.jurisdiction === undefined ? "" : `jurisdiction ${status.jurisdiction}  `;
   const headline = (what: string): string =>
     `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
-  if (status.groups !== undefined)
-    return `${headline(`${status.groups.length} groups`)}${groupsText(status.groups)}\n\n\`timberline status --group ID\` shows the nodes of a group.${replacementsText(status)}`;
+  if (status.shards !== undefined)
+    return `${headline(`${status.shards.length} shards`)}${shardsText(status.shards)}\n\n\`timberline status --shard ID\` shows the nodes of a shard.${replacementsText(status)}`;
   const rows = status.members.map((member) => [
     member.id,
     member.region,
@@ -82,16 +82,16 @@ function statusText(status: ClusterStatus, rate: number | null): string {
     storageOf(member),
   ]);
   const head = ["node", "region", "role", "last entry", "lag", "storage"];
-  const group = status.group === undefined ? "" : `group ${status.group}  `;
-  return headline(`${group}term ${status.term}`) + table(head, rows) + replacementsText(status);
+  const shard = status.shard === undefined ? "" : `shard ${status.shard}  `;
+  return headline(`${shard}term ${status.term}`) + table(head, rows) + replacementsText(status);
 }
 
-/** A paragraph for each group whose leader has ever replaced a member. */
+/** A paragraph for each shard whose leader has ever replaced a member. */
 function replacementsText(status: ClusterStatus): string {
-  const paragraphs = groupsIn(status).flatMap(({ id, configuration }) => {
+  const paragraphs = shardsIn(status).flatMap(({ id, configuration }) => {
     const last = configuration?.lastReplacement;
-    const group = status.group === undefined ? "" : `Group ${id}: `;
-    return last ? `\n\n${group}${replacementText(last)} (${new Date(last.at).toISOString()}).` : [];
+    const shard = status.shard === undefined ? "" : `Shard ${id}: `;
+    return last ? `\n\n${shard}${replacementText(last)} (${new Date(last.at).toISOString()}).` : [];
   });
   return paragraphs.join("");
 }
@@ -184,9 +184,9 @@ function clockCheck(aheadMs: number): Check {
 
 /** Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs end. */
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
-  const clockOf = ({ leader, members }: GroupSummary) => members.find(({ id }) => id === leader)?.clock;
-  if (groupsIn(status).every((group) => clockOf(group) === undefined)) return;
-  const wrong = worstIn(status, (group) => wrongClock((clockOf(group) ?? now) - now));
+  const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
+  if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;
+  const wrong = worstIn(status, (shard) => wrongClock((clockOf(shard) ?? now) - now));
   yield { ...well("leader", "The leader's clock agrees with this machine's."), ...wrong };
 }
 
@@ -225,22 +225,22 @@ function tokenText(token: string | undefined): string {
 
 /** Checks the regions. Two nodes in one region may fail together, but a jurisdiction has only two regions. */
 function regionCheck(status: ClusterStatus): Check {
-  const regions = new Set(groupsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
+  const regions = new Set(shardsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
   if (status.jurisdiction !== undefined) {
     const text = `${[...regions].join(", ")}: in the jurisdiction ${status.jurisdiction}.`;
     return {
       ...well("regions", text),
-      ...worstIn(status, (group) => (hasOneRegion(group) ? wrongRegions(group) : null)),
+      ...worstIn(status, (shard) => (hasOneRegion(shard) ? wrongRegions(shard) : null)),
     };
   }
-  const spread = status.groups === undefined ? "one node in each" : "no group has two nodes in one of them";
+  const spread = status.shards === undefined ? "one node in each" : "no shard has two nodes in one of them";
   return { ...well("regions", `${[...regions].join(", ")}: ${spread}.`), ...worstIn(status, wrongRegions) };
 }
 
-const hasOneRegion = ({ members }: GroupSummary): boolean =>
+const hasOneRegion = ({ members }: ShardSummary): boolean =>
   new Set(members.map(({ region }) => region)).size === 1;
 
-function wrongRegions({ members }: GroupSummary): Health | null {
+function wrongRegions({ members }: ShardSummary): Health | null {
   const regions = members.map(({ region }) => region);
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   const misplaced = members.find(({ region }) => region in elsewhere);

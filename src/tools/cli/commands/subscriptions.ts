@@ -2,14 +2,14 @@ import { isProblem } from "../../../client/errors.ts";
 import type { SubscriptionListed, SubscriptionState } from "../../../client/subscription.ts";
 import { wokenBy } from "../../../client/wording/subscriptions.ts";
 import { exactSpan } from "../../../client/wording/text.ts";
-import { argument, command, duration, group, option, yes } from "../command.ts";
+import { argument, command, commandSet, duration, option, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";
 import { answer, confirm, pairs, table } from "../output.ts";
 
 const id = argument("<id>", "the id of the subscription");
 
-export const subscriptions = group("Wake a webhook, or workers, when logs have new records.", {
+export const subscriptions = commandSet("Wake a webhook, or workers, when logs have new records.", {
   ls: command({
     about: "List the subscriptions that your token may read.",
     run: async () => answer(await connect().timberline.subscriptions(), listText),

@@ -10,9 +10,9 @@ import {
 import {
   argument,
   command,
+  commandSet,
   duration,
   globalOptions,
-  group,
   name,
   option,
   secretFrom,
@@ -40,37 +40,41 @@ function limitsOf(options: Readonly<Record<string, number | "none">>): Partial<L
   return named.length === 0 ? null : Object.fromEntries(named);
 }
 
-export const tenants = group("Show who uses what, and set limits. A tenant is all tokens with one prefix.", {
-  ls: command({
-    about: "List the tenants that have limits or subscriptions, and the busiest ones.",
-    async run() {
-      const all: Tenant[] = [];
-      for await (const tenant of connect().timberline.cluster().tenants()) all.push(tenant);
-      await answer(all, tableOf);
-    },
-  }),
+export const tenants = commandSet(
+  "Show who uses what, and set limits. A tenant is all tokens with one prefix.",
+  {
+    ls: command({
+      about: "List the tenants that have limits or subscriptions, and the busiest ones.",
+      async run() {
+        const all: Tenant[] = [];
+        for await (const tenant of connect().timberline.cluster().tenants()) all.push(tenant);
+        await answer(all, tableOf);
+      },
+    }),
 
-  get: command({
-    about: "Show what the logs with a prefix hold, and their limits.",
-    example: "acme/",
-    takes: { prefix },
-    run: async ({ prefix }) =>
-      answer(await connect().timberline.cluster().tenant(prefix), (tenant) => tableOf([tenant])),
-  }),
+    get: command({
+      about: "Show what the logs with a prefix hold, and their limits.",
+      example: "acme/",
+      takes: { prefix },
+      run: async ({ prefix }) =>
+        answer(await connect().timberline.cluster().tenant(prefix), (tenant) => tableOf([tenant])),
+    }),
 
-  limit: command({
-    about: "Change limits of all tokens whose prefixes begin with this one. Limits that are not named stay.",
-    example: "acme/ --max-logs 100 --max-appends none",
-    takes: { prefix, ...limitOptions },
-    async run({ prefix, ...options }) {
-      const changed = limitsOf(options);
-      if (changed === null) throw misuse("Name a limit, such as --max-logs 100.");
-      const cluster = connect().timberline.cluster();
-      const limits = await cluster.limit(prefix, { ...(await cluster.tenant(prefix)).limits, ...changed });
-      await answer(limits, () => `The limits of ${prefix} are now: ${limitsText(limits) || "none"}.`);
-    },
-  }),
-});
+    limit: command({
+      about:
+        "Change limits of all tokens whose prefixes begin with this one. Limits that are not named stay.",
+      example: "acme/ --max-logs 100 --max-appends none",
+      takes: { prefix, ...limitOptions },
+      async run({ prefix, ...options }) {
+        const changed = limitsOf(options);
+        if (changed === null) throw misuse("Name a limit, such as --max-logs 100.");
+        const cluster = connect().timberline.cluster();
+        const limits = await cluster.limit(prefix, { ...(await cluster.tenant(prefix)).limits, ...changed });
+        await answer(limits, () => `The limits of ${prefix} are now: ${limitsText(limits) || "none"}.`);
+      },
+    }),
+  },
+);
 
 const tableOf = (tenants: readonly Tenant[]): string =>
   table(
@@ -81,7 +85,7 @@ const tableOf = (tenants: readonly Tenant[]): string =>
 /** HS256 needs a key of this length (RFC 7518 §3.2), bytes. */
 const secretBytesMin = 32;
 
-export const token = group("Make signed tokens, and see what one allows.", {
+export const token = commandSet("Make signed tokens, and see what one allows.", {
   create: command({
     about: "Make a token, signed with the secret of the deployment: its variable JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",

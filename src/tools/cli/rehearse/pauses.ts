@@ -56,7 +56,7 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
     await client.cluster().split({ signal });
     while (!isSplit) {
       await pause(pollMs, signal);
-      isSplit = (await statusOf(trial)).groups?.every((one) => one.leader !== null && !one.split) ?? false;
+      isSplit = (await statusOf(trial)).shards?.every((one) => one.leader !== null && !one.split) ?? false;
     }
   };
   const [moved, kept] = await Promise.all([longest("moved"), longest("kept"), split()]);

@@ -3,7 +3,7 @@ import { decodeLogEntry } from "../../../core/log/entry-codec.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
 import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
 import type { QueryAnswer, Rows } from "../../../protocol/transport/requests.ts";
-import { askGroup, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import { askShard, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
 
 /** The most rows of one part. */
 export const partLimits = { bytesMax: 1_048_576, countMax: 5_000 };
@@ -18,8 +18,8 @@ const queriesMax = 900;
 export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
 
 /**
- * Reads the parts of one group from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
- * has replaced. The group is complete once a page reaches its node's commit index. No page may come from a node that is behind
+ * Reads the parts of one shard from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
+ * has replaced. The shard is complete once a page reaches its node's commit index. No page may come from a node that is behind
  * the node of the previous page.
  */
 export class BackupSource {
@@ -43,7 +43,7 @@ export class BackupSource {
 
   protected rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
     this.queries += 1;
-    return askGroup(this.context(), { kind: "rows", after, ...partLimits }, consistency);
+    return askShard(this.context(), { kind: "rows", after, ...partLimits }, consistency);
   }
 
   /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
@@ -102,7 +102,7 @@ export class BackupSource {
     for (let next = from; next < until; ) {
       this.queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partLimits.bytesMax } as const;
-      const answer = await askGroup(this.context(), query, notOlderThan(index));
+      const answer = await askShard(this.context(), query, notOlderThan(index));
       const { result } = answer;
       this.endMin = Math.max(this.endMin, answer.index);
       if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };

@@ -2,7 +2,7 @@ import { BACKUPS_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import { toIndex } from "../../../core/raft/types.ts";
-import { groupQuery, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { naturalParameter, shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -12,8 +12,8 @@ import { callOf } from "../../http/app-env.ts";
 import { streamOf } from "../../reading/page-response.ts";
 import { BackupSource } from "./backup-source.ts";
 import { SalvageSource } from "./salvage-source.ts";
-import { reachGroup } from "./surveys.ts";
-import { groupWith } from "./survivors.ts";
+import { reachShard } from "./surveys.ts";
+import { shardWith } from "./survivors.ts";
 
 const backupType = "application/vnd.timberline.backup";
 
@@ -22,10 +22,10 @@ const backupQuery = queryWith({
     description: "Continues a backup that was cut off. Give the last index of its last whole part.",
     default: 0,
   }),
-  ...groupQuery,
+  ...shardQuery,
   salvage: z.enum(["true", "false"]).default("false").openapi({
     description:
-      "If the group has no leader, read the surviving node with the newest log, up to its last index. That may lack acknowledged records, and have unacknowledged ones. Nothing is written.",
+      "If the shard has no leader, read the surviving node with the newest log, up to its last index. That may lack acknowledged records, and have unacknowledged ones. Nothing is written.",
   }),
 });
 
@@ -33,9 +33,9 @@ const backupQuery = queryWith({
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several groups, an answer has one group, and the backup is all groups in their order: each begins at the slot where the one before it ends.",
+    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several shards, an answer has one shard, and the backup is all shards in their order: each begins at the slot where the one before it ends.",
   allows: "admin",
-  problems: ["group-not-found"],
+  problems: ["shard-not-found"],
   query: backupQuery,
   responses: {
     200: {
@@ -48,17 +48,17 @@ export const backupCluster = route({
     const isSalvage = query.salvage === "true";
     const at = await visit();
     const cluster = isSalvage
-      ? await groupWith(at, query.group)
-      : (await reachGroup(at, query.group)).cluster;
-    const inGroup = (): Visit => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
-    const source = isSalvage ? new SalvageSource(inGroup) : new BackupSource(inGroup);
+      ? await shardWith(at, query.shard)
+      : (await reachShard(at, query.shard)).cluster;
+    const inShard = (): Visit => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
+    const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
     const first = await source.firstAfter(after);
     if (after > first.index)
       throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
     const head =
       source instanceof SalvageSource
         ? { since: 0, salvagedFrom: source.from }
-        : { since: await firstBackupAt(inGroup()) };
+        : { since: await firstBackupAt(inShard()) };
     return c.body(streamOf(source.partsAfter(after, first, head)), 200, {
       "Content-Type": backupType,
       "Cache-Control": "no-store",
@@ -68,9 +68,9 @@ export const backupCluster = route({
 });
 
 /**
- * The time of the group's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
+ * The time of the shard's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
  * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
- * keep the time of that log's creation. Each group has this log, so that no backup of a group needs another group.
+ * keep the time of that log's creation. Each shard has this log, so that no backup of a shard needs another shard.
  * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {

@@ -1,5 +1,5 @@
 import type { NodeId, Term } from "../../../core/raft/types.ts";
-import { groupQuery, nodeId, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
+import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -8,12 +8,12 @@ import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { membersFound, statusOf } from "../../../routing/survey.ts";
-import { askGroup, leftMs, newest, type Visit } from "../../../routing/visit.ts";
+import { askShard, leftMs, newest, type Visit } from "../../../routing/visit.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, type Route, route } from "../../http/api-route.ts";
 import { visit } from "../../http/app-env.ts";
 import { queryOf } from "../../http/request-parts.ts";
-import { reachGroup, surveyGroup } from "./surveys.ts";
+import { reachShard, surveyShard } from "./surveys.ts";
 
 /** The pause between two checks for the new leader, ms. */
 const pollMs = 50;
@@ -37,12 +37,12 @@ export const transferLeadership = route({
   description:
     "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
   allows: "admin",
-  problems: ["group-not-found", "node-not-found", "transfer-failed"],
-  query: queryWith(groupQuery),
+  problems: ["shard-not-found", "node-not-found", "transfer-failed"],
+  query: queryWith(shardQuery),
   body: leaderInput,
   responses: { 200: json("It leads.", leaderOutput) },
   handle: async ({ c, query, body, visit }) =>
-    c.json(await transfer(await reachGroup(await visit(), query.group), body.node)),
+    c.json(await transfer(await reachShard(await visit(), query.shard), body.node)),
 });
 
 /**
@@ -77,21 +77,21 @@ async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number)
 }
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the group of `?group=`. Only a local cluster has this route, and
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this route, and
  * the document leaves it out. With `?erase=true` the node also loses its storage.
  * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
-  const query = z.object({ ...groupQuery, erase: z.optional(z.literal("true")) });
+  const query = z.object({ ...shardQuery, erase: z.optional(z.literal("true")) });
   routes.on(method, path, async (c) => {
     if (!isLocal(c.env)) return c.notFound();
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
-    const { group, erase } = validated(query, "query", queryOf(c));
-    const at = await reachGroup(await visit(c, api, TIMEOUT_MS), group);
+    const { shard, erase } = validated(query, "query", queryOf(c));
+    const at = await reachShard(await visit(c, api, TIMEOUT_MS), shard);
     if (id === "leader") await keepAwake(at);
-    const seen = await surveyGroup(at);
+    const seen = await surveyShard(at);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
     const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
@@ -110,13 +110,13 @@ export const abortNode: Route = (routes, api, { method, path }) => {
 /** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
 async function keepAwake(at: Visit): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
-  for (let asked = 0; asked < 2; asked += 1) await askGroup(at, query, newest);
+  for (let asked = 0; asked < 2; asked += 1) await askShard(at, query, newest);
 }
 
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
 async function successor(at: Visit, term: Term): Promise<Status> {
   while (leftMs(at) > 0) {
-    const { leader } = await surveyGroup(at);
+    const { leader } = await surveyShard(at);
     if (leader !== null && leader.currentTerm > term) return leader;
     await at.api.world.sleep(pollMs);
   }

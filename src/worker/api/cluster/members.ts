@@ -1,7 +1,7 @@
 import { type Configuration, isMember } from "../../../core/raft/configuration.ts";
 import type { MembersChange } from "../../../core/raft/membership.ts";
 import { type NodeId, toIndex } from "../../../core/raft/types.ts";
-import { groupQuery, nodeIds } from "../../../protocol/http/parameters.ts";
+import { nodeIds, shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
@@ -13,7 +13,7 @@ import { regions } from "../../../routing/regions.ts";
 import { leftMs, type Visit } from "../../../routing/visit.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
-import { reachGroup } from "./surveys.ts";
+import { reachShard } from "./surveys.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });
 
@@ -49,7 +49,7 @@ export const membersOutput = z
   });
 
 const problems = [
-  "group-not-found",
+  "shard-not-found",
   "node-not-found",
   "members-change-under-way",
   "stale-configuration",
@@ -74,10 +74,10 @@ export const changeMembers = route({
     "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters. To end a change that makes no progress, remove its new nodes.",
   allows: "admin",
   problems,
-  query: queryWith(groupQuery),
+  query: queryWith(shardQuery),
   body: membersInput,
   responses,
-  handle: async ({ query, body, visit }) => change(await reachGroup(await visit(), query.group), body),
+  handle: async ({ query, body, visit }) => change(await reachShard(await visit(), query.shard), body),
 });
 
 /** The pause between two attempts to change the members, ms. */
@@ -120,9 +120,9 @@ async function attempt(
   assertSize(before.configuration, asked);
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
-  const group = api.roster.exact(cluster);
-  const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: group }, before, asked), incomplete);
-  await leaveSigns(call.nodes, group, before, add);
+  const shard = api.roster.exact(cluster);
+  const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: shard }, before, asked), incomplete);
+  await leaveSigns(call.nodes, shard, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }
@@ -142,14 +142,14 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
  * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
  */
 async function setUpEach(
-  { call: { nodes }, cluster: { name: cluster, regions, groups } }: Visit,
+  { call: { nodes }, cluster: { name: cluster, regions, shards } }: Visit,
   { configuration, configurationIndex }: MembersRefused,
   { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {
   const added: NodeAddress[] = [];
   let id = configuration.nextId;
   for (const { region } of add) {
-    const base = { cluster, ...inIdentity(groups), region, regions, configuration, configurationIndex };
+    const base = { cluster, ...inIdentity(shards), region, regions, configuration, configurationIndex };
     while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
     await startPrepared(nodes, { cluster, id, region });
     added.push({ cluster, id, region });

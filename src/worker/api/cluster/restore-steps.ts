@@ -8,24 +8,24 @@ import { carryOut, leftMs, type Visit } from "../../../routing/visit.ts";
 const [turnsMax, callsMax] = [32, 16];
 
 /**
- * Carries out the steps of a restore. Returns how many of the first steps are done: all with one group, else at least one. Some
+ * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else at least one. Some
  * later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
 export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Promise<number> {
-  const hasSeveralGroups = (): boolean => (at.api.roster.groups(at.cluster)?.length ?? 1) > 1;
+  const hasSeveralShards = (): boolean => (at.api.roster.shards(at.cluster)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
-  if (hasSeveralGroups()) return inTurns(at, steps);
-  // A new isolate learns the groups from this answer, and any isolate a first split. Then the steps that were done can be done again.
+  if (hasSeveralShards()) return inTurns(at, steps);
+  // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.
   try {
-    if ((await sendToGroup(at, steps)).length === 0) return steps.length;
+    if ((await sendToShard(at, steps)).length === 0) return steps.length;
   } catch (error) {
-    if (!hasSeveralGroups()) throw error;
+    if (!hasSeveralShards()) throw error;
   }
   return inTurns(at, steps);
 }
 
 /**
- * Takes the steps in all groups at once, up to the next one that may need an alias. Then it takes that step alone, and so on. So a
+ * Takes the steps in all shards at once, up to the next one that may need an alias. Then it takes that step alone, and so on. So a
  * fork begins after all earlier steps of its source, and before all later ones. No turn begins in the second half of the time,
  * unless no step is done.
  */
@@ -53,37 +53,37 @@ async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<num
 const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" && step.fork !== null;
 
 /**
- * Sends each step to the group that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
- * call carries one slot, which must be true of all its logs: the group checks only that slot, and may create the logs there.
+ * Sends each step to the shard that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
+ * call carries one slot, which must be true of all its logs: the shard checks only that slot, and may create the logs there.
  */
 async function sendToHolders(
   at: Visit,
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
   const { api, call, cluster } = at;
-  const holderOf = ({ name }: RestoreCommand) => api.groups.holder(cluster, name);
+  const holderOf = ({ name }: RestoreCommand) => api.shards.holder(cluster, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
     if (own[0] === undefined || order >= callsMax) return own;
-    const { group, alias } = holderOf(own[0]);
+    const { shard, alias } = holderOf(own[0]);
     const carried = { ...call.carried, ...(alias !== null && { slot: alias }) };
     try {
-      return await sendToGroup({ api, call: { ...call, carried }, cluster: group }, own);
+      return await sendToShard({ api, call: { ...call, carried }, cluster: shard }, own);
     } catch (error) {
       // A split has become known. Steps that were done can be done again.
-      if (own.some((step) => holderOf(step).group.name !== group.name)) return own;
+      if (own.some((step) => holderOf(step).shard.name !== shard.name)) return own;
       throw error;
     }
   };
-  const calls = Map.groupBy(steps, (step) => holderOf(step).alias ?? holderOf(step).group.name);
+  const calls = Map.groupBy(steps, (step) => holderOf(step).alias ?? holderOf(step).shard.name);
   const undone = new Set((await Promise.all([...calls.values()].map(send))).flat());
   return steps.filter((step) => undone.has(step));
 }
 
 /**
- * Sends steps to the leader of the visit's group, which stops at the first refusal. Returns the steps from there on, if another
- * group may have that log: its name has an alias.
+ * Sends steps to the leader of the visit's shard, which stops at the first refusal. Returns the steps from there on, if another
+ * shard may have that log: its name has an alias.
  */
-async function sendToGroup(
+async function sendToShard(
   { api, call, cluster }: Visit,
   commands: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
@@ -95,7 +95,7 @@ async function sendToGroup(
     const name = commands[at]?.name ?? "";
     if (refusal.reason !== "moved") throw refusalProblem(refusal, name);
     // The later answers only repeat this refusal: they say nothing about their own names.
-    api.groups.learn(cluster, name, refusal.slot);
+    api.shards.learn(cluster, name, refusal.slot);
     return commands.slice(at);
   }
   return [];

@@ -49,7 +49,7 @@ export const restoreLogs = route({
   content: { required: true, content: { "application/vnd.timberline.restore": binary() } },
   responses: {
     200: json(
-      "Only in a cluster with several groups: not all steps are done. Send the rest again.",
+      "Only in a cluster with several shards: not all steps are done. Send the rest again.",
       partlyDone,
     ),
     204: { description: "All steps are done." },

@@ -13,7 +13,7 @@ import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
- * Reads the parts of one group for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
+ * Reads the parts of one shard for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
  *
  * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation could spoil the rows that
  * were read. A truncation changes the log's last term, so each page must have the last term of the first one.
@@ -26,7 +26,7 @@ export class SalvageSource extends BackupSource {
   /** The survivor's last answer. */
   #last: Salvaged | null = null;
 
-  /** Null: the group has a leader, or no node has a log. */
+  /** Null: the shard has a leader, or no node has a log. */
   get #survivor(): Status | null {
     return this.#survivors.nodes[0] ?? null;
   }
@@ -48,11 +48,11 @@ export class SalvageSource extends BackupSource {
     return super.firstAfter(after);
   }
 
-  /** The slots that the group would have without any split of its own. */
+  /** The slots that the shard would have without any split of its own. */
   get #firstSlots(): Slots {
     const { api, cluster } = this.context();
-    const { groups } = this.#survivor?.identity ?? api.roster.exact(cluster);
-    return firstSlotsOf({ cluster: cluster.name, groups: groups ?? 1 });
+    const { shards } = this.#survivor?.identity ?? api.roster.exact(cluster);
+    return firstSlotsOf({ cluster: cluster.name, shards: shards ?? 1 });
   }
 
   protected override async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
@@ -134,7 +134,7 @@ export class SalvageSource extends BackupSource {
     yield* super.ending({ ...page, result: { ...page.result, slots: { ...slots, until } } });
   }
 
-  /** The slots of a split come back if the new group is lost before the release. The node of the last page knows all earlier steps. */
+  /** The slots of a split come back if the new shard is lost before the release. The node of the last page knows all earlier steps. */
   async #endWithLeader({ index, result: { slots } }: RowsPage): Promise<number> {
     if (slots.until === this.#firstSlots.until) return slots.until;
     const { splits } = await this.#ask({ kind: "salvage", after: index, bytesMax: 0, countMax: 1 });

@@ -1,59 +1,59 @@
-import { firstSlotOf, groupIdAt, groupsMax } from "../../../core/log/slot.ts";
+import { firstSlotOf, shardIdAt, shardsMax } from "../../../core/log/slot.ts";
 import { isMember } from "../../../core/raft/configuration.ts";
-import { groupId } from "../../../protocol/http/parameters.ts";
+import { shardId } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/requests.ts";
 import type { Survey } from "../../../routing/survey.ts";
 import type { Visit } from "../../../routing/visit.ts";
 import { json, route } from "../../http/api-route.ts";
-import { reachGroup } from "./surveys.ts";
+import { reachShard } from "./surveys.ts";
 
 export const splitOutput = z
-  .object({ into: z.string().describe("The id of the new group.") })
+  .object({ into: z.string().describe("The id of the new shard.") })
   .openapi("Split", { example: { into: "8" } });
 
-/** `POST /v1/cluster/groups/{group}/splits` (decision 25). */
-export const splitGroup = route({
-  summary: "Split a group",
+/** `POST /v1/cluster/shards/{shard}/splits` (decision 25). */
+export const splitShard = route({
+  summary: "Split a shard",
   description:
-    "Moves half of the group's logs to a new group, with a leader of its own. Requests go on meanwhile. A cluster with one group has only the group `0`. Groups never join again.",
+    "Moves half of the shard's logs to a new shard, with a leader of its own. Requests go on meanwhile. A cluster with one shard has only the shard `0`. Shards never join again.",
   allows: "admin",
-  problems: ["group-not-found", "split-refused"],
-  params: z.object({ group: groupId.openapi({ example: "0" }) }),
+  problems: ["shard-not-found", "split-refused"],
+  params: z.object({ shard: shardId.openapi({ example: "0" }) }),
   responses: {
     202: json("The split is planned. It goes on by itself, and shows in the status.", splitOutput),
   },
   async handle({ c, params, visit }) {
-    const at = await reachGroup(await visit(), params.group);
+    const at = await reachShard(await visit(), params.shard);
     return c.json(await send(at, {}), 202);
   },
 });
 
-/** `DELETE /v1/cluster/groups/{group}/splits/{into}`. */
+/** `DELETE /v1/cluster/shards/{shard}/splits/{into}`. */
 export const cancelSplit = route({
   summary: "Cancel a split",
-  description: "Only while the new group copies.",
+  description: "Only while the new shard copies.",
   allows: "admin",
-  problems: ["group-not-found", "split-refused"],
-  params: z.object({ group: groupId.openapi({ example: "0" }), into: groupId.openapi({ example: "8" }) }),
+  problems: ["shard-not-found", "split-refused"],
+  params: z.object({ shard: shardId.openapi({ example: "0" }), into: shardId.openapi({ example: "8" }) }),
   responses: {
-    204: { description: "It is cancelled, and the group keeps all its logs." },
+    204: { description: "It is cancelled, and the shard keeps all its logs." },
   },
   async handle({ c, params, visit }) {
-    const at = await reachGroup(await visit(), params.group);
+    const at = await reachShard(await visit(), params.shard);
     await send(at, { cancel: firstSlotOf(`~${params.into}`) });
     return c.body(null, 204);
   },
 });
 
 const refusals: Readonly<Record<SplitRefusal, string>> = {
-  "split-under-way": "The group's last split is not complete yet.",
-  "too-many-groups": `The group is as small as a group can be: a cluster has at most ${groupsMax} equal ones.`,
-  "change-under-way": "The members of the group are changing.",
+  "split-under-way": "The shard's last split is not complete yet.",
+  "too-many-shards": `The shard is as small as a shard can be: a cluster has at most ${shardsMax} equal ones.`,
+  "change-under-way": "The members of the shard are changing.",
   "members-silent":
-    "A member of the group does not answer, and a split needs all. Replace that member first.",
-  "no-such-split": "The group has no such split that can still be cancelled.",
+    "A member of the shard does not answer, and a split needs all. Replace that member first.",
+  "no-such-split": "The shard has no such split that can still be cancelled.",
 };
 
 /** Throws the problem `split-refused`, and those of `Router.toLeader`. */
@@ -63,24 +63,24 @@ async function send(
 ): Promise<z.infer<typeof splitOutput>> {
   const request: SplitRequest = { kind: "split", ...asked };
   const answer = await api.router.toLeader(call, cluster, request);
-  if (answer.kind === "split") return { into: groupIdAt(answer.at) };
+  if (answer.kind === "split") return { into: shardIdAt(answer.at) };
   throw new Problem("split-refused", refusals[answer.reason]);
 }
 
-/** The fields of a group's status that tell of its splits. A group that neither splits nor needs to has none of them. */
+/** The fields of a shard's status that tell of its splits. A shard that neither splits nor needs to has none of them. */
 export const growthOutput = z.object({
   split: z
     .object({
-      into: z.string().describe("The id of the new group. That group shows its own `clearing` too."),
+      into: z.string().describe("The id of the new shard. That shard shows its own `clearing` too."),
       step: z
         .enum(["copying", "founding", "clearing"])
         .describe(
-          "`copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the group deletes its copies of the other group's logs.",
+          "`copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.",
         ),
       step_ms: z.int().describe("The time since the split's last step."),
       waits_for: z
         .array(z.object({ id: z.int(), region: z.string() }))
-        .describe("The nodes of the new group that the leader waits for."),
+        .describe("The nodes of the new shard that the leader waits for."),
     })
     .optional()
     .describe("Only while a split is under way."),
@@ -90,16 +90,16 @@ export const growthOutput = z.object({
         .enum(["load", "storage"])
         .describe("`load`: more than 300 writes a second. `storage`: half of it is used."),
       reason: z
-        .enum(["uneven", "groups-max"])
+        .enum(["uneven", "shards-max"])
         .describe(
-          "`uneven`: a split would not help, as with one busy log. `groups-max`: the group is as small as a group can be.",
+          "`uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard can be.",
         ),
     })
     .optional()
-    .describe("Only if the group has been over a mark for minutes, and does not split by itself."),
+    .describe("Only if the shard has been over a mark for minutes, and does not split by itself."),
 });
 
-/** What the leader says of its group's splits. Without a leader, any member's split counts. */
+/** What the leader says of its shard's splits. Without a leader, any member's split counts. */
 export function growthOf({ leader, statuses, configuration }: Survey): z.infer<typeof growthOutput> {
   const teller =
     leader ??
@@ -109,7 +109,7 @@ export function growthOf({ leader, statuses, configuration }: Survey): z.infer<t
   return {
     ...(split && {
       split: {
-        into: groupIdAt(split.at),
+        into: shardIdAt(split.at),
         step: split.step,
         step_ms: Math.max(0, clock - split.since),
         waits_for: split.waitsFor.map((id) => ({ id, region: split.regions[id - 1] ?? "" })),

@@ -1,6 +1,6 @@
-import { groupIdOf } from "../../../core/log/slot.ts";
+import { shardIdOf } from "../../../core/log/slot.ts";
 import { partOf } from "../../../core/raft/configuration.ts";
-import { groupQuery } from "../../../protocol/http/parameters.ts";
+import { shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
@@ -15,7 +15,7 @@ import { json, queryWith, route } from "../../http/api-route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
 import { unhealthyOf, unhealthyOutput } from "./subscription-health.ts";
-import { reachGroup, type Surveyed, surveyGroup, surveyGroups } from "./surveys.ts";
+import { reachShard, type Surveyed, surveyShard, surveyShards } from "./surveys.ts";
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
@@ -23,7 +23,7 @@ const subscriptionsMsMax = 2_000;
 type StatusOutput = z.infer<typeof statusOutput>;
 
 /**
- * Asks all members of the group with this id, or else of all groups. Throws the problems `group-not-found` and
+ * Asks all members of the shard with this id, or else of all shards. Throws the problems `shard-not-found` and
  * `cluster-not-found`.
  */
 async function statusOf(given: Visit, id: string | undefined): Promise<StatusOutput> {
@@ -32,7 +32,7 @@ async function statusOf(given: Visit, id: string | undefined): Promise<StatusOut
   const at = { ...given, call: { ...given.call, graceMs } };
   const { api, call, cluster } = at;
   const [surveyed, delays] = await Promise.all([
-    id === undefined ? surveyGroups(at) : surveyOnly(at, id),
+    id === undefined ? surveyShards(at) : surveyOnly(at, id),
     delaysIn(dispatchersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
   ]);
   const [shown] = surveyed;
@@ -45,7 +45,7 @@ async function statusOf(given: Visit, id: string | undefined): Promise<StatusOut
   return {
     name: cluster.name,
     ...(jurisdiction && { jurisdiction }),
-    ...(api.roster.hasSeveral(cluster) && { group: groupIdOf(shown.group.name) }),
+    ...(api.roster.hasSeveral(cluster) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
     unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),
@@ -53,16 +53,16 @@ async function statusOf(given: Visit, id: string | undefined): Promise<StatusOut
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
     members,
-    ...(surveyed.length > 1 && { groups: surveyed.map(summaryOf) }),
+    ...(surveyed.length > 1 && { shards: surveyed.map(summaryOf) }),
   };
 }
 
 async function surveyOnly(at: Visit, id: string): Promise<readonly [Surveyed]> {
-  const there = await reachGroup(at, id);
-  return [{ group: there.cluster, seen: await surveyGroup(there) }];
+  const there = await reachShard(at, id);
+  return [{ shard: there.cluster, seen: await surveyShard(there) }];
 }
 
-function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
+function stateOf(surveyed: Surveyed): Omit<ShardOutput, "id"> {
   const { statuses, leader, configuration, configurationIndex } = surveyed.seen;
   return {
     leader: leader?.identity.id ?? null,
@@ -78,7 +78,7 @@ function stateOf(surveyed: Surveyed): Omit<GroupOutput, "id"> {
   };
 }
 
-/** The facts of a member that can show trouble. The summary of a group has only these. */
+/** The facts of a member that can show trouble. The summary of a shard has only these. */
 const signs = [
   "error",
   "clock",
@@ -91,24 +91,24 @@ const signs = [
   "archive_failing",
 ] as const;
 
-function summaryOf(surveyed: Surveyed): GroupOutput {
+function summaryOf(surveyed: Surveyed): ShardOutput {
   const { members, ...others } = stateOf(surveyed);
   const brief = members.map(({ id, region, part, state, ...facts }) => ({
     ...{ id, region, part, state },
     ...Object.fromEntries(signs.map((name) => [name, facts[name]])),
   }));
-  return { id: groupIdOf(surveyed.group.name), ...others, members: brief };
+  return { id: shardIdOf(surveyed.shard.name), ...others, members: brief };
 }
 
 /** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
 export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
   if (surveyed.every(({ seen }) => seen.emptiness === "new"))
-    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].group.name} is not bootstrapped yet.`);
+    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].shard.name} is not bootstrapped yet.`);
 }
 
 /** The state of each member. */
-export const membersSeen = ({ group, seen }: Surveyed): Member[] =>
-  membersFound(seen, group).map((member) => memberOf(member, seen));
+export const membersSeen = ({ shard, seen }: Surveyed): Member[] =>
+  membersFound(seen, shard).map((member) => memberOf(member, seen));
 
 function memberOf({ id, region }: NodeAddress, { found, errors, leader, configuration }: Survey): Member {
   const part = configuration === null ? "voter" : partOf(configuration, id);
@@ -125,7 +125,7 @@ function memberOf({ id, region }: NodeAddress, { found, errors, leader, configur
   return { id, region, part, ...state, ...Object.fromEntries(facts) };
 }
 
-/** Whether a node of a new group will never be born. It has removed its rows, so it is as good as one without storage. */
+/** Whether a node of a new shard will never be born. It has removed its rows, so it is as good as one without storage. */
 const hasGivenUp = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
 /** The reports about one member: its own, and the leader's view of it. Either may be missing. */
@@ -282,9 +282,9 @@ const memberOutput = z
 
 export type Member = z.infer<typeof memberOutput>;
 
-const groupOutput = z
+const shardOutput = z
   .object({
-    id: z.string().describe("The group's id."),
+    id: z.string().describe("The shard's id."),
     leader: z.int().nullable().describe("The node that leads in the newest term, if one reports that."),
     term: z.int().describe("The newest term that a node knows."),
     commit_index: z.int().describe("The highest commit index that a node knows."),
@@ -295,16 +295,16 @@ const groupOutput = z
     storage_lost: z
       .literal(true)
       .optional()
-      .describe("Only if all nodes have lost their storage. The group never serves again."),
+      .describe("Only if all nodes have lost their storage. The shard never serves again."),
     ...growthOutput.shape,
     configuration: configurationOutput
       .or(z.null())
       .describe("The newest known configuration; null if no node can be reached."),
     members: z.array(memberOutput).describe("Its members, with only the facts that can show trouble."),
   })
-  .openapi("GroupSummary");
+  .openapi("ShardSummary");
 
-type GroupOutput = z.infer<typeof groupOutput>;
+type ShardOutput = z.infer<typeof shardOutput>;
 
 export const statusOutput = z
   .object({
@@ -313,11 +313,11 @@ export const statusOutput = z
       .enum(["eu", "us"])
       .optional()
       .describe("Only if it has one: its Durable Objects run and store their data only there."),
-    group: z
+    shard: z
       .string()
       .optional()
-      .describe("Only with several groups: the group whose nodes this status shows."),
-    ...groupOutput.omit({ id: true, configuration: true, members: true }).shape,
+      .describe("Only with several shards: the shard whose nodes this status shows."),
+    ...shardOutput.omit({ id: true, configuration: true, members: true }).shape,
     account_limit: z
       .object({
         name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
@@ -327,7 +327,7 @@ export const statusOutput = z
       .optional()
       .describe("The limit of the Cloudflare account that keeps nodes from answering."),
     unhealthy_subscriptions: unhealthyOutput,
-    configuration: groupOutput.shape.configuration,
+    configuration: shardOutput.shape.configuration,
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
       .object({
@@ -340,10 +340,10 @@ export const statusOutput = z
       .nullable()
       .describe("The last transfer of leadership that a running node remembers. It may have failed."),
     members: z.array(memberOutput).describe("The state of each member."),
-    groups: z
-      .array(groupOutput)
+    shards: z
+      .array(shardOutput)
       .optional()
-      .describe("Only with several groups, and if the request names none: a summary of each group."),
+      .describe("Only with several shards, and if the request names none: a summary of each shard."),
   })
   .openapi("ClusterStatus", {
     example: {
@@ -358,14 +358,14 @@ export const statusOutput = z
 export const clusterStatus = route({
   summary: "The status of the cluster",
   allows: "read",
-  problems: ["cluster-not-found", "group-not-found"],
+  problems: ["cluster-not-found", "shard-not-found"],
   query: queryWith({
-    group: groupQuery.group.unwrap().optional().openapi({
+    shard: shardQuery.shard.unwrap().optional().openapi({
       description:
-        "Only for a cluster with several groups: show only the group with this id. Without it, the status shows the first group, and a summary of each group.",
+        "Only for a cluster with several shards: show only the shard with this id. Without it, the status shows the first shard, and a summary of each shard.",
       example: "8",
     }),
   }),
   responses: { 200: json("Its status.", statusOutput) },
-  handle: async ({ c, query, visit }) => c.json(await statusOf(await visit(), query.group)),
+  handle: async ({ c, query, visit }) => c.json(await statusOf(await visit(), query.shard)),
 });

@@ -1,40 +1,40 @@
-import { firstSlotOf, groupIdOf } from "../../../core/log/slot.ts";
+import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { isMember } from "../../../core/raft/configuration.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
-import { type Cluster, groupsOf } from "../../../routing/cluster.ts";
+import { type Cluster, shardsOf } from "../../../routing/cluster.ts";
 import { membersFound, type Survey } from "../../../routing/survey.ts";
-import { askGroup, leftMs, newest, type Visit } from "../../../routing/visit.ts";
+import { askShard, leftMs, newest, type Visit } from "../../../routing/visit.ts";
 
-/** A group, and what its nodes report. */
+/** A shard, and what its nodes report. */
 export interface Surveyed {
-  readonly group: Cluster;
+  readonly shard: Cluster;
   readonly seen: Survey;
 }
 
-/** How often a survey asks again while nodes of a new group are not born, and the pause before each time, ms. */
+/** How often a survey asks again while nodes of a new shard are not born, and the pause before each time, ms. */
 const birth = { asksMax: 4, pauseMs: 200 };
 /** A survey asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
 
-/** Asks the members of the visit's group, and learns the groups from each answer at once. Then it calls `heard`. */
+/** Asks the members of the visit's shard, and learns the shards from each answer at once. Then it calls `heard`. */
 function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
   return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
-    api.roster.learnGroups(cluster, identity.groups ?? 1, cuts);
+    api.roster.learnShards(cluster, identity.shards ?? 1, cuts);
     heard?.();
   });
 }
 
 /**
- * Asks the members of the visit's group for their status until the call's time is over. It begins with the members that this
+ * Asks the members of the visit's shard for their status until the call's time is over. It begins with the members that this
  * isolate knows. If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics
  * would say "no leader" until the next append. `heard` is called after each answer.
  */
-export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey> {
+export async function surveyShard(at: Visit, heard?: () => void): Promise<Survey> {
   const { api, call, cluster } = at;
   let seen = await askMembers(at, leftMs(at), heard);
-  // A group is known a moment before its nodes are born. That moment must not look like an outage.
+  // A shard is known a moment before its nodes are born. That moment must not look like an outage.
   for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(at) > answerMs; asks += 1) {
     await api.world.sleep(birth.pauseMs);
     seen = await askMembers(at, leftMs(at), heard);
@@ -48,11 +48,11 @@ export async function surveyGroup(at: Visit, heard?: () => void): Promise<Survey
 
 /**
  * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
- * the clearing of a new group, whose alarm may be lost.
+ * the clearing of a new shard, whose alarm may be lost.
  */
-function toWake(seen: Survey, group: Cluster): NodeAddress | undefined {
+function toWake(seen: Survey, shard: Cluster): NodeAddress | undefined {
   const { leader, statuses, found } = seen;
-  const members = membersFound(seen, group);
+  const members = membersFound(seen, shard);
   const sleepers = members.filter(({ id }) =>
     statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
@@ -72,7 +72,7 @@ function hasMissedRoom({ leader, statuses }: Survey): boolean {
   return leader?.measures?.storageIsFull === true && statuses.every(hasRoom);
 }
 
-/** Whether a member of a group that is split off has not started. */
+/** Whether a member of a shard that is split off has not started. */
 function hasUnborn({ statuses, configuration }: Survey): boolean {
   const unborn = statuses.filter(
     ({ phase, identity, isRemoved }) => phase === "prepared" && !isRemoved && identity.origin !== undefined,
@@ -81,61 +81,61 @@ function hasUnborn({ statuses, configuration }: Survey): boolean {
 }
 
 /**
- * Surveys all groups of a cluster. The survey of a group begins as soon as any node names that group, so that a node that hangs
- * takes no time from the other groups.
+ * Surveys all shards of a cluster. The survey of a shard begins as soon as any node names that shard, so that a node that hangs
+ * takes no time from the other shards.
  */
-export async function surveyGroups(at: Visit): Promise<readonly [Surveyed, ...Surveyed[]]> {
+export async function surveyShards(at: Visit): Promise<readonly [Surveyed, ...Surveyed[]]> {
   const begun = new Map<string, Promise<Surveyed>>();
-  const once = (group: Cluster): Promise<Surveyed> => {
+  const once = (shard: Cluster): Promise<Surveyed> => {
     const surveyed =
-      begun.get(group.name) ?? surveyGroup({ ...at, cluster: group }, all).then((seen) => ({ group, seen }));
-    begun.set(group.name, surveyed);
+      begun.get(shard.name) ?? surveyShard({ ...at, cluster: shard }, all).then((seen) => ({ shard, seen }));
+    begun.set(shard.name, surveyed);
     return surveyed;
   };
-  const all = () => [once(at.cluster), ...groupsKnown(at).slice(1).map(once)] as const;
-  if (at.cluster.groups > 1) await countGroups(at);
+  const all = () => [once(at.cluster), ...shardsKnown(at).slice(1).map(once)] as const;
+  if (at.cluster.shards > 1) await countShards(at);
   for (;;) {
-    const names = String(groupsKnown(at).map(({ name }) => name));
+    const names = String(shardsKnown(at).map(({ name }) => name));
     const surveyed = await Promise.all(all());
-    // The answers may have named more groups, or have shown that the configured number is wrong.
-    if (names === String(groupsKnown(at).map(({ name }) => name))) return surveyed;
+    // The answers may have named more shards, or have shown that the configured number is wrong.
+    if (names === String(shardsKnown(at).map(({ name }) => name))) return surveyed;
   }
 }
 
 /**
- * A visit to the group with this id. It needs no leader to find a group that exists. A group that was split off needs one node of
- * each ancestor, and a configured group needs no node of another group. Throws the problems `group-not-found` and `no-leader`.
+ * A visit to the shard with this id. It needs no leader to find a shard that exists. A shard that was split off needs one node of
+ * each ancestor, and a configured shard needs no node of another shard. Throws the problems `shard-not-found` and `no-leader`.
  */
-export async function reachGroup(at: Visit, id: string): Promise<Visit> {
+export async function reachShard(at: Visit, id: string): Promise<Visit> {
   if (id === "0") return at;
-  await countGroups(at);
+  await countShards(at);
   const slot = firstSlotOf(`~${id}`);
-  // The nearest known group before it is an ancestor, or has the slots that it would have.
-  const nearest = () => groupsKnown(at).findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
+  // The nearest known shard before it is an ancestor, or has the slots that it would have.
+  const nearest = () => shardsKnown(at).findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
   for (;;) {
     const cluster = nearest();
-    if (groupIdOf(cluster.name) === id) return { ...at, cluster };
+    if (shardIdOf(cluster.name) === id) return { ...at, cluster };
     const isNearer = (): boolean => nearest().name !== cluster.name;
     await askUntil({ ...at, cluster }, isNearer);
-    // The nodes that answered may lag. Only a leader can tell that there is no such group.
-    if (!isNearer()) await askGroup({ ...at, cluster }, { kind: "ends", names: [] }, newest);
+    // The nodes that answered may lag. Only a leader can tell that there is no such shard.
+    if (!isNearer()) await askShard({ ...at, cluster }, { kind: "ends", names: [] }, newest);
     if (!isNearer()) break;
   }
-  const ids = groupsKnown(at).map(({ name }) => groupIdOf(name));
-  const detail = `The cluster ${at.cluster.name} has no group ${id}, only: ${ids.join(", ")}.`;
-  throw new Problem("group-not-found", detail);
+  const ids = shardsKnown(at).map(({ name }) => shardIdOf(name));
+  const detail = `The cluster ${at.cluster.name} has no shard ${id}, only: ${ids.join(", ")}.`;
+  throw new Problem("shard-not-found", detail);
 }
 
-/** The groups of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
-const groupsKnown = ({ api, cluster }: Visit): readonly Cluster[] =>
-  api.roster.groups(cluster) ?? groupsOf(cluster);
+/** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
+const shardsKnown = ({ api, cluster }: Visit): readonly Cluster[] =>
+  api.roster.shards(cluster) ?? shardsOf(cluster);
 
-/** Learns the number of the bootstrap's groups from the first node that tells it. It takes at most half of the time. */
-export async function countGroups(at: Visit): Promise<void> {
-  if (at.api.roster.groups(at.cluster) === null) await askUntil(at, () => true);
+/** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */
+export async function countShards(at: Visit): Promise<void> {
+  if (at.api.roster.shards(at.cluster) === null) await askUntil(at, () => true);
 }
 
-/** Asks the members of the visit's group, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
+/** Asks the members of the visit's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
 function askUntil(at: Visit, isEnough: () => boolean): Promise<unknown> {
   return new Promise((resolve, reject) => {
     askMembers(at, leftMs(at) / 2, () => isEnough() && resolve(null)).then(resolve, reject);

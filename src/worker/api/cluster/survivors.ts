@@ -1,44 +1,44 @@
-import { firstSlotOf, groupsMax, SLOTS, type Slots } from "../../../core/log/slot.ts";
+import { firstSlotOf, SLOTS, type Slots, shardsMax } from "../../../core/log/slot.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
 import type { Salvaged } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { type Cluster, groupsOf, splitOff } from "../../../routing/cluster.ts";
+import { type Cluster, shardsOf, splitOff } from "../../../routing/cluster.ts";
 import type { Survey } from "../../../routing/survey.ts";
 import { leftMs, type Visit } from "../../../routing/visit.ts";
-import { countGroups } from "./surveys.ts";
+import { countShards } from "./surveys.ts";
 
 /**
- * The group with this id, found without the group that it was split from: that one may be lost. The end of the previous group has
+ * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
  * named it, so its objects are placed already.
  */
-export async function groupWith(at: Visit, id: string): Promise<Cluster> {
+export async function shardWith(at: Visit, id: string): Promise<Cluster> {
   const { api, cluster } = at;
-  await countGroups(at);
+  await countShards(at);
   const slot = firstSlotOf(`~${id}`);
-  const known = (api.roster.groups(cluster) ?? groupsOf(cluster)).find(
+  const known = (api.roster.shards(cluster) ?? shardsOf(cluster)).find(
     ({ name }) => firstSlotOf(name) === slot,
   );
   return known ?? splitOff(api.roster.exact(cluster), { at: slot, regions: cluster.regions });
 }
 
-const groupStatusOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, at.cluster, leftMs(at));
+const shardStatusOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, at.cluster, leftMs(at));
 
-/** A node of a new group has a log of its own only once it is born. */
+/** A node of a new shard has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
 
-/** The nodes of a group that have a log, the newest log first, and the nodes that don't answer. */
+/** The nodes of a shard that have a log, the newest log first, and the nodes that don't answer. */
 export interface Survivors {
   readonly nodes: readonly Status[];
   readonly silent: readonly NodeId[];
 }
 
 /**
- * The survivors of the request's group. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
+ * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
  * node may have a log, because silence is no loss.
  */
 export async function survivorsOf(at: Visit): Promise<Survivors> {
-  const { statuses, found } = await groupStatusOf(at);
+  const { statuses, found } = await shardStatusOf(at);
   const damage = (status: Status): number => Number(status.damage !== undefined);
   const nodes = statuses
     .filter(hasLog)
@@ -51,21 +51,21 @@ export async function survivorsOf(at: Visit): Promise<Survivors> {
 /** A split that may have happened. */
 type Candidate = Omit<NonNullable<Salvaged["splits"]>[number], "isSplit">;
 
-/** How many slots in a row may begin a group. A split that was cancelled moves the next one by a slot. */
+/** How many slots in a row may begin a shard. A split that was cancelled moves the next one by a slot. */
 const attemptsMax = 4;
 
-/** All splits that a group can have made. A survivor may know none of them: it may have been removed long ago. */
+/** All splits that a shard can have made. A survivor may know none of them: it may have been removed long ago. */
 export function possibleSplits(regions: readonly string[]): readonly Candidate[] {
-  return Array.from({ length: groupsMax * attemptsMax }, (_, nth) => {
-    const at = (Math.floor(nth / attemptsMax) * SLOTS) / groupsMax + (nth % attemptsMax);
+  return Array.from({ length: shardsMax * attemptsMax }, (_, nth) => {
+    const at = (Math.floor(nth / attemptsMax) * SLOTS) / shardsMax + (nth % attemptsMax);
     return { at, regions, isReleased: false };
   }).filter(({ at }) => at >= attemptsMax);
 }
 
 /**
- * Where a group's slots end: at the first of these splits whose new group has them. The newer group wins as soon as one of its nodes
- * is born, because it may have acknowledged records. Otherwise the old group keeps the slots, unless it has released the split, and so
- * deletes the logs. Throws the problem `no-leader` if no node of such a group answers.
+ * Where a shard's slots end: at the first of these splits whose new shard has them. The newer shard wins as soon as one of its nodes
+ * is born, because it may have acknowledged records. Otherwise the old shard keeps the slots, unless it has released the split, and so
+ * deletes the logs. Throws the problem `no-leader` if no node of such a shard answers.
  */
 export async function endOfSlots(
   at: Visit,
@@ -76,7 +76,7 @@ export async function endOfSlots(
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
   const bornAt = async (split: Candidate): Promise<number> => {
     const cluster = splitOff(at.cluster, split);
-    const { statuses, found } = await groupStatusOf({ ...at, cluster });
+    const { statuses, found } = await shardStatusOf({ ...at, cluster });
     if ([...found.values()].every((one) => one === "unreachable"))
       throw failureProblem("not-leader", cluster.name);
     return statuses.some(hasLog) ? split.at : until;

@@ -1,6 +1,6 @@
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/documents.ts";
 import { TENANTS_LOG } from "../../../core/log/limits.ts";
-import { firstSlotOf, groupIdOf } from "../../../core/log/slot.ts";
+import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
@@ -12,10 +12,10 @@ import type { TenantMeasures } from "../../../protocol/transport/status.ts";
 import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import {
   ask,
-  askGroup,
+  askShard,
   carryOut,
   type Freshness,
-  inEachGroup,
+  inEachShard,
   newest,
   notOlderThan,
   type Visit,
@@ -23,7 +23,7 @@ import {
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
-import { countGroups, surveyGroups } from "./surveys.ts";
+import { countShards, surveyShards } from "./surveys.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
@@ -121,7 +121,7 @@ export const getTenant = route({
 export const limitTenant = route({
   summary: "Set the limits of a tenant",
   description:
-    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already. If the cluster has several groups, each one stores the limits and keeps to them alone. After a failure, send the same request again.",
+    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already. If the cluster has several shards, each one stores the limits and keeps to them alone. After a failure, send the same request again.",
   allows: "admin",
   problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
@@ -133,46 +133,46 @@ export const limitTenant = route({
   },
 });
 
-/** Stores a tenant's limits in every group. A group that fails does not keep the others from storing them. */
+/** Stores a tenant's limits in every shard. A shard that fails does not keep the others from storing them. */
 async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<void> {
-  // Otherwise a new isolate asks the first group first, which takes all the time if that group has no leader.
-  if (at.cluster.groups > 1) await countGroups(at);
-  const results = await inEachGroup(at, async (group) => {
+  // Otherwise a new isolate asks the first shard first, which takes all the time if that shard has no leader.
+  if (at.cluster.shards > 1) await countShards(at);
+  const results = await inEachShard(at, async (shard) => {
     try {
-      await storeIn(group, key, value);
+      await storeIn(shard, key, value);
       return [];
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      return [{ id: groupIdOf(group.cluster.name), problem }];
+      return [{ id: shardIdOf(shard.cluster.name), problem }];
     }
   });
   const failed = results.flat();
   const problem = failed[0]?.problem;
   if (problem === undefined) return;
   if (results.length === 1) throw problem;
-  // These two problems speak of one write, but other groups may have stored the limits.
+  // These two problems speak of one write, but other shards may have stored the limits.
   const kind = ["no-leader", "outcome-unknown"].includes(problem.kind) ? "cluster-incomplete" : problem.kind;
   const ids = failed.map(({ id }) => id).join(", ");
-  const detail = `${problem.message} These groups may still have the old limits: ${ids}. Send the same request again.`;
+  const detail = `${problem.message} These shards may still have the old limits: ${ids}. Send the same request again.`;
   throw new Problem(kind, detail, problem.options);
 }
 
-async function storeIn(group: Visit, key: string, value: Uint8Array): Promise<void> {
-  await carryOut(group, createCommand(TENANTS_LOG));
+async function storeIn(shard: Visit, key: string, value: Uint8Array): Promise<void> {
+  await carryOut(shard, createCommand(TENANTS_LOG));
   try {
-    await carryOut(group, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+    await carryOut(shard, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
-    if (!(error instanceof Problem && error.kind === "overtaken" && group.cluster.isSplitOff)) throw error;
-    // The newer change may be this one: a group inherits what was stored just before its split.
-    const { stored } = await storedIn(group, key, newest);
+    if (!(error instanceof Problem && error.kind === "overtaken" && shard.cluster.isSplitOff)) throw error;
+    // The newer change may be this one: a shard inherits what was stored just before its split.
+    const { stored } = await storedIn(shard, key, newest);
     if (String(stored) !== String(value)) throw error;
   }
 }
 
-/** The encoded limits of exactly this prefix in the visit's group, and the index as of which they are true. */
-async function storedIn(group: Visit, prefix: string, fresh: Freshness) {
+/** The encoded limits of exactly this prefix in the visit's shard, and the index as of which they are true. */
+async function storedIn(shard: Visit, prefix: string, fresh: Freshness) {
   const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
-  const { result, index } = await ask(group, first, fresh);
+  const { result, index } = await ask(shard, first, fresh);
   const [document] = result.kind === "documents" ? result.documents : [];
   return { stored: document?.key === prefix ? document.value : null, index };
 }
@@ -187,7 +187,7 @@ interface Seen {
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([
-    asksMembers ? surveyGroups({ api, call: { ...call, deadline }, cluster }) : [],
+    asksMembers ? surveyShards({ api, call: { ...call, deadline }, cluster }) : [],
     ownersIn(dispatchersOf(call.env), cluster, seenMs),
   ]);
   const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
@@ -218,7 +218,7 @@ type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
 
 /**
  * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
- * for one call for each tenant of a page in each of 16 groups. Only the first call to a group is made even beyond this number.
+ * for one call for each tenant of a page in each of 16 shards. Only the first call to a shard is made even beyond this number.
  */
 const partsMax = 400;
 
@@ -227,22 +227,22 @@ export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshn
   return Promise.all(prefixes.map((prefix) => counted(at, prefix, partsMax / prefixes.length, fresh)));
 }
 
-/** The limits are those of the first group: all groups have the same. */
+/** The limits are those of the first shard: all shards have the same. */
 async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
   const { stored, index } = await storedIn(at, prefix, fresh);
   const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };
   const calls = { left: Math.floor(parts) };
-  // An index means something only in its own group.
-  const once = await inEachGroup(at, (group) =>
-    usedIn(group, prefix, calls, group.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  // An index means something only in its own shard.
+  const once = await inEachShard(at, (shard) =>
+    usedIn(shard, prefix, calls, shard.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
   );
-  // A group that has split since its count began has also counted logs of the next group.
+  // A shard that has split since its count began has also counted logs of the next shard.
   const used = await Promise.all(
     once.map((one, place) => {
-      const next = once[place + 1]?.group.cluster;
+      const next = once[place + 1]?.shard.cluster;
       const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
-      return hasSplit ? usedIn(one.group, prefix, calls, fresh) : one;
+      return hasSplit ? usedIn(one.shard, prefix, calls, fresh) : one;
     }),
   );
   const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
@@ -250,20 +250,20 @@ async function counted(at: Visit, prefix: string, parts: number, fresh: Freshnes
   return { prefix, limits, logs: sum("logs"), bytes: sum("bytes"), complete };
 }
 
-/** What the logs with a prefix hold in one group, and the splits that came before. All groups share the `calls` that are left. */
-async function usedIn(group: Visit, prefix: string, calls: { left: number }, first: Freshness) {
+/** What the logs with a prefix hold in one shard, and the splits that came before. All shards share the `calls` that are left. */
+async function usedIn(shard: Visit, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
   let cuts: Answer["cuts"];
   do {
     calls.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askGroup(group, query, fresh);
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askShard(shard, query, fresh);
     if (after === "") cuts = answer.cuts;
     logs += answer.result.logs;
     bytes += answer.result.bytes;
     after = answer.result.next;
     if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
   } while (after !== null && calls.left > 0);
-  return { group, cuts, logs, bytes, complete: after === null };
+  return { shard, cuts, logs, bytes, complete: after === null };
 }

@@ -178,7 +178,7 @@ async function open(
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
   const call = at.call.place === null ? at.call : reader.atSameNode(at.call);
-  return openSocket({ ...at, call, cluster: reader.group }, { face, grant, protocol, position });
+  return openSocket({ ...at, call, cluster: reader.shard }, { face, grant, protocol, position });
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */

@@ -17,11 +17,11 @@ import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { Description, Logs, LogsQuery } from "../../../protocol/transport/requests.ts";
 import {
-  askGroup,
+  askShard,
   carryOut,
   describeLog as described,
   type Freshness,
-  inEachGroup,
+  inEachShard,
   notOlderThan,
   type Visit,
 } from "../../../routing/visit.ts";
@@ -181,22 +181,22 @@ type Listing = Omit<LogsQuery, "limit">;
 type Listed = Pick<Logs, "logs" | "next">;
 
 /**
- * Merges the lists of all groups. The page ends where the first of them is cut off, because that group may have more logs right
- * there. Each group is asked for a little more than its share.
+ * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may have more logs right
+ * there. Each shard is asked for a little more than its share.
  */
 async function listed(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
-  const groups = at.api.roster.groups(at.cluster)?.length ?? 1;
-  const share = Math.min(limit, Math.ceil((1.5 * limit) / groups) + 10);
-  const lists = await inEachGroup(at, (group) => listedIn(group, query, share, options));
+  const shards = at.api.roster.shards(at.cluster)?.length ?? 1;
+  const share = Math.min(limit, Math.ceil((1.5 * limit) / shards) + 10);
+  const lists = await inEachShard(at, (shard) => listedIn(shard, query, share, options));
   const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
-  // A log that a split has just moved may be in two lists. The later group has its newer state.
+  // A log that a split has just moved may be in two lists. The later shard has its newer state.
   const byName = new Map(lists.flatMap(({ logs }) => logs).map((log) => [log.name, log]));
   const logs = [...byName.values()].filter(({ name }) => next === null || name <= next);
   return { logs: logs.sort((a, b) => (a.name < b.name ? -1 : 1)), next };
 }
 
 /**
- * Lists up to `limit` + 1 logs of a group: the extra one shows that a next page exists. A node looks at a few logs at a time, and
+ * Lists up to `limit` + 1 logs of a shard: the extra one shows that a next page exists. A node looks at a few logs at a time, and
  * serves other requests in between.
  */
 async function listedIn(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
@@ -205,7 +205,7 @@ async function listedIn(at: Visit, query: Listing, limit: number, options: Fresh
   let freshness = options;
   for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
     const few = { ...query, after: next, limit: limit + 1 - logs.length };
-    const { result, index } = await askGroup(at, few, freshness);
+    const { result, index } = await askShard(at, few, freshness);
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
     next = result.next;
     if (next === null) break;

@@ -6,8 +6,8 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
-import type { Holder } from "../../../routing/groups.ts";
-import { ask, askGroup, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import type { Holder } from "../../../routing/shards.ts";
+import { ask, askShard, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
@@ -18,7 +18,7 @@ import { messageDocs } from "./follow.ts";
 
 const sessionLog = logName.optional().openapi({
   description:
-    "A log that the session is for; it need not exist. In a cluster with several groups, the session reaches only the logs of this log's group, or without it those of the first group.",
+    "A log that the session is for; it need not exist. In a cluster with several shards, the session reaches only the logs of this log's shard, or without it those of the first shard.",
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
@@ -37,22 +37,22 @@ export const openSession = route({
     const at = await visit();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const { group: cluster, alias: slot } = await holderOf(at, log);
+    const { shard: cluster, alias: slot } = await holderOf(at, log);
     const terms = log === null || slot === null ? {} : { alias: { log, slot } };
     return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
 
-/** The group of a log, or else the first group. Its query also creates the cluster if it does not exist yet, and finds out the members. */
+/** The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet, and finds out the members. */
 async function holderOf(at: Visit, log: string | null): Promise<Holder> {
   if (log === null) {
-    await askGroup(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
-    return { group: at.cluster, alias: null };
+    await askShard(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    return { shard: at.cluster, alias: null };
   }
   const query = { kind: "describe", name: log } as const;
   const found = await ask(at, query, notOlderThan(0));
-  if (found.result.kind !== "log-not-found" || !at.api.roster.hasSeveral(found.group)) return found;
-  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same group.
+  if (found.result.kind !== "log-not-found" || !at.api.roster.hasSeveral(found.shard)) return found;
+  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same shard.
   return ask(at, query, newest);
 }
 

@@ -12,7 +12,7 @@ import type { Api } from "../../../routing/visit.ts";
 import { json, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import type { Description, LazyApp } from "../../http/lazy-app.ts";
-import { surveyGroups } from "../cluster/surveys.ts";
+import { surveyShards } from "../cluster/surveys.ts";
 
 /** The version of package.json. A test compares them. */
 export const version = "1.0.0-rc.1";
@@ -44,7 +44,7 @@ const readiness = new WeakMap<Api, { readonly isReady: boolean; readonly until: 
 export const readyz = route({
   summary: "Whether a leader serves",
   description:
-    "Needs no token, wakes no node and creates nothing: it is not ready before the cluster is bootstrapped. If it has several groups, each needs a leader. An answer may be some seconds old.",
+    "Needs no token, wakes no node and creates nothing: it is not ready before the cluster is bootstrapped. If it has several shards, each needs a leader. An answer may be some seconds old.",
   responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
   async handle({ c, api, visit }) {
     const now = api.world.now();
@@ -52,7 +52,7 @@ export const readyz = route({
     if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
-      const surveyed = await surveyGroups(await visit(readyTimeoutMs));
+      const surveyed = await surveyShards(await visit(readyTimeoutMs));
       const isReady = surveyed.every(({ seen }) => hasLeader(seen));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);

@@ -1,5 +1,5 @@
 import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/documents.ts";
-import { groupIdOf } from "../../../core/log/slot.ts";
+import { shardIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -7,11 +7,11 @@ import { delaysIn, ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
 import type { Cluster } from "../../../routing/cluster.ts";
 import { dispatchersOf } from "../../../routing/jurisdiction.ts";
-import { ask, askGroup, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import { ask, askShard, notOlderThan, type Visit } from "../../../routing/visit.ts";
 import { route } from "../../http/api-route.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
-import { type Surveyed, surveyGroups } from "../cluster/surveys.ts";
+import { type Surveyed, surveyShards } from "../cluster/surveys.ts";
 import { holdingsOf, withSubscriptions } from "../cluster/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
@@ -62,10 +62,10 @@ export const metrics = route({
   async handle({ c, query, visit }) {
     const at = await visit();
     const { cluster } = at;
-    const surveyed = await surveyGroups(at);
+    const surveyed = await surveyShards(at);
     assertBootstrapped(surveyed);
     const nodes =
-      nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + groupsText(cluster, surveyed);
+      nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + shardsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await visit(othersMs);
@@ -91,15 +91,15 @@ export const metrics = route({
 });
 
 function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
-  const measured = surveyed.flatMap(({ group, seen }) =>
-    membersSeen({ group, seen }).map((member) => {
+  const measured = surveyed.flatMap(({ shard, seen }) =>
+    membersSeen({ shard, seen }).map((member) => {
       const status = seen.found.get(member.id);
-      return { group, member, ...(typeof status === "object" && status.measures) };
+      return { shard, member, ...(typeof status === "object" && status.measures) };
     }),
   );
-  return exposition("timberline_node_", nodeMetrics, measured, ({ group, member }) => ({
+  return exposition("timberline_node_", nodeMetrics, measured, ({ shard, member }) => ({
     cluster: cluster.name,
-    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
+    ...(surveyed.length > 1 && { shard: shardIdOf(shard.name) }),
     node: member.id,
     region: member.region,
   }));
@@ -114,15 +114,15 @@ const replacements: Metric<Surveyed> = {
 };
 
 function replacementsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
-  return exposition("timberline_", [replacements], surveyed, ({ group }) => ({
+  return exposition("timberline_", [replacements], surveyed, ({ shard }) => ({
     cluster,
-    ...(surveyed.length > 1 && { group: groupIdOf(group.name) }),
+    ...(surveyed.length > 1 && { shard: shardIdOf(shard.name) }),
   }));
 }
 
-const countMetrics = [gauge<number>("groups", "The Raft groups of the cluster.", (count) => count)];
+const countMetrics = [gauge<number>("shards", "The shards of the cluster.", (count) => count)];
 
-const groupMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
+const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
   gauge(
     "split_step_seconds",
     "The time since the last step of a split that is under way.",
@@ -130,20 +130,20 @@ const groupMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
   ),
   gauge(
     "overloaded",
-    "1 if the group is over a mark of load or storage, and does not split by itself.",
+    "1 if the shard is over a mark of load or storage, and does not split by itself.",
     ({ overload }) => overload && [{ labels: overload, value: 1 }],
   ),
 ];
 
-/** A cluster with one group has none of these metrics, until it splits or needs to. */
-function groupsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
-  const groups = surveyed.map(({ group, seen }) => ({ id: groupIdOf(group.name), ...growthOf(seen) }));
-  if (groups.length === 1 && !groups.some(({ split, overload }) => split ?? overload)) return "";
+/** A cluster with one shard has none of these metrics, until it splits or needs to. */
+function shardsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+  const shards = surveyed.map(({ shard, seen }) => ({ id: shardIdOf(shard.name), ...growthOf(seen) }));
+  if (shards.length === 1 && !shards.some(({ split, overload }) => split ?? overload)) return "";
   return (
-    exposition("timberline_", countMetrics, [groups.length], () => ({ cluster })) +
-    exposition<(typeof groups)[number]>("timberline_group_", groupMetrics, groups, ({ id }) => ({
+    exposition("timberline_", countMetrics, [shards.length], () => ({ cluster })) +
+    exposition<(typeof shards)[number]>("timberline_shard_", shardMetrics, shards, ({ id }) => ({
       cluster,
-      group: id,
+      shard: id,
     }))
   );
 }
@@ -184,10 +184,10 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
 
 async function consumersOf(at: Visit, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
-  const { result, group } = await ask(at, { kind: "documents", name: log, ...page }, here);
+  const { result, shard } = await ask(at, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await askGroup({ ...at, cluster: group }, { kind: "ends", names: [log] }, here);
+  const { result: after } = await askShard({ ...at, cluster: shard }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {
     const { position } = consumerIn(document);

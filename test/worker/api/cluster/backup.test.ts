@@ -73,9 +73,9 @@ describe("a backup", () => {
     expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("2") }));
   });
 
-  test("has no group that the cluster lacks", async () => {
-    const answer = await api.send("GET", "/v1/cluster/backup?group=8");
-    expect(answer).toMatchObject(problem(404, "group-not-found"));
+  test("has no shard that the cluster lacks", async () => {
+    const answer = await api.send("GET", "/v1/cluster/backup?shard=8");
+    expect(answer).toMatchObject(problem(404, "shard-not-found"));
   });
 
   test("is only for administrators of the whole cluster", async () => {

@@ -63,12 +63,12 @@ describe("bootstrap", () => {
 });
 
 describe("the variable CLUSTER", () => {
-  test("names another cluster at once, also in an isolate that knows the groups and logs of the old one", async () => {
-    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+  test("names another cluster at once, also in an isolate that knows the shards and logs of the old one", async () => {
+    api = new Harness({ LOCAL: "on", SHARDS: "2" });
     const names = [...namesIn(0), ...namesIn(3)];
     for (const name of names) await api.send("PUT", `/v1/logs/${name}`);
     api.nodes.touched.clear();
-    const after = api.deployed({ CLUSTER: "main2", GROUPS: "1" });
+    const after = api.deployed({ CLUSTER: "main2", SHARDS: "1" });
     expect(await after.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
     for (const name of names) expect((await after.send("PUT", `/v1/logs/${name}`)).status).toBe(201);
     expect((await after.send("GET", "/v1/cluster")).json.name).toBe("main2");
@@ -76,7 +76,7 @@ describe("the variable CLUSTER", () => {
     expect((await api.send("GET", "/v1/logs")).json.logs).toHaveLength(names.length);
   });
 
-  test("names the cluster that no purge erases, and neither one of its groups", async () => {
+  test("names the cluster that no purge erases, and neither one of its shards", async () => {
     const purge = (name: string) => api.sendJson("POST", "/v1/cluster/purge", { name });
     expect(await purge("main")).toMatchObject(problem(409, "cluster-in-use"));
     expect(await purge("main~8")).toMatchObject(problem(400, "invalid-body"));
@@ -132,49 +132,49 @@ describe("the cluster", () => {
   );
 });
 
-describe("a group whose nodes have all lost their storage", () => {
-  const wipe = (group: string): void => {
-    for (const id of [1, 2, 3]) api.nodes.loseStorage(`${group}/${id}`);
+describe("a shard whose nodes have all lost their storage", () => {
+  const wipe = (shard: string): void => {
+    for (const id of [1, 2, 3]) api.nodes.loseStorage(`${shard}/${id}`);
   };
 
   test.each([
     ["main", "0"],
     ["main~8", "8"],
-  ])("is not set up again: %s", async (group, id) => {
-    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+  ])("is not set up again: %s", async (shard, id) => {
+    api = new Harness({ LOCAL: "on", SHARDS: "2" });
     await api.send("GET", "/v1/logs");
-    wipe(group);
+    wipe(shard);
     for (const isolate of [api, api.sibling()])
       expect(await isolate.send("GET", "/v1/logs")).toMatchObject(problem(503, "no-leader"));
     await refusedAs("node-lost");
-    expect((await api.sibling().send("GET", `/v1/cluster?group=${id}`)).json.storage_lost).toBe(true);
+    expect((await api.sibling().send("GET", `/v1/cluster?shard=${id}`)).json.storage_lost).toBe(true);
   });
 
   test.each(["main", "main~8"])(
-    "leaves the other group in service, also after that has replaced a lost node: %s",
+    "leaves the other shard in service, also after that has replaced a lost node: %s",
     async (lost) => {
-      api = new Harness({ LOCAL: "on", GROUPS: "2" });
+      api = new Harness({ LOCAL: "on", SHARDS: "2" });
       const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
       await api.bootstrap();
       await api.send("PUT", `/v1/logs/${name}`);
-      await api.sendJson("POST", `/v1/cluster/members?group=${id}`, { remove: [1] });
+      await api.sendJson("POST", `/v1/cluster/members?shard=${id}`, { remove: [1] });
       api.nodes.loseStorage(`${other}/1`);
       wipe(lost);
       expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
     },
   );
 
-  test("is not a group that the bootstrap has not come to", async () => {
-    api = new Harness({ LOCAL: "on", GROUPS: "2" });
+  test("is not a shard that the bootstrap has not come to", async () => {
+    api = new Harness({ LOCAL: "on", SHARDS: "2" });
     api.nodes.down.add("main~8/3");
     await refusedAs("cluster-incomplete");
     api.nodes.down.clear();
-    const { groups } = (await api.send("GET", "/v1/cluster")).json;
-    expect(groups[1].members).toMatchObject(Array(3).fill({ state: "absent" }));
-    expect(groups[1]).not.toHaveProperty("storage_lost");
+    const { shards } = (await api.send("GET", "/v1/cluster")).json;
+    expect(shards[1].members).toMatchObject(Array(3).fill({ state: "absent" }));
+    expect(shards[1]).not.toHaveProperty("storage_lost");
   });
 
-  test("is not a group that has lost one node before the start", async () => {
+  test("is not a shard that has lost one node before the start", async () => {
     const start = vi.spyOn(api.nodes, "start").mockRejectedValue(new TransportError("lost"));
     await refusedAs("cluster-incomplete");
     start.mockRestore();

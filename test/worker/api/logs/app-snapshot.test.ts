@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../../../src/core/log/limits.ts";
-import { fourGroups, logIn } from "../cluster/four-groups.ts";
+import { fourShards, logIn } from "../cluster/four-shards.ts";
 import { type Harness, problem, withLog } from "../harness.ts";
 
 let api: Harness;
@@ -150,8 +150,8 @@ describe("a read from the snapshot", () => {
       expect(await api.read("a", "?from=snapshot", type)).toMatchObject(refused);
   });
 
-  test("of a fork, also in another group than its name, needs all records or a snapshot of its own", async () => {
-    api = await fourGroups();
+  test("of a fork, also in another shard than its name, needs all records or a snapshot of its own", async () => {
+    api = await fourShards();
     const [source, early, late] = [logIn("4"), logIn("8"), logIn("c")];
     const fork = (name: string) => api.sendJson("PUT", `/v1/logs/${name}`, { fork: { source } });
     await api.send("PUT", `/v1/logs/${source}`);

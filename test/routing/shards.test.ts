@@ -1,18 +1,18 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { groupNameAt, SLOTS, slotOf } from "../../src/core/log/slot.ts";
+import { SLOTS, shardNameAt, slotOf } from "../../src/core/log/slot.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/visit.ts";
 import { Harness, problem, type Vars } from "../worker/api/harness.ts";
 
-const eight: Vars = { LOCAL: "on", GROUPS: "8" };
+const eight: Vars = { LOCAL: "on", SHARDS: "8" };
 
-/** The group of `main` that has the slot of a name. */
-const homeOf = (name: string): string => groupNameAt("main", slotOf(name) - (slotOf(name) % (SLOTS / 8)));
+/** The shard of `main` that has the slot of a name. */
+const homeOf = (name: string): string => shardNameAt("main", slotOf(name) - (slotOf(name) % (SLOTS / 8)));
 
-/** Names that belong to different groups, in the order of the groups. */
+/** Names that belong to different shards, in the order of the shards. */
 const names = [
   ...new Map(
     Array.from({ length: 99 }, (_, at) => [homeOf(`log${at}`), `log${at}`] as const).toSorted(),
@@ -26,11 +26,11 @@ const fork = (api: Harness, name: string, source: string) =>
 const dataOf = async (api: Harness, name: string, query = "") =>
   (await api.read(name, query)).json.records?.map(({ data }: { data: string }) => data);
 
-/** The groups that were asked while `work` ran, in order. */
+/** The shards that were asked while `work` ran, in order. */
 async function askedDuring(api: Harness, work: () => Promise<unknown>): Promise<readonly string[]> {
   api.nodes.asked.length = 0;
   await work();
-  return api.nodes.asked.map(({ group }) => group);
+  return api.nodes.asked.map(({ shard }) => shard);
 }
 
 async function withRecord(name: string): Promise<Harness> {
@@ -40,8 +40,8 @@ async function withRecord(name: string): Promise<Harness> {
   return api;
 }
 
-describe("a cluster with eight groups", () => {
-  test("gets all of them with its first request, and each log goes to the group of its slot", async () => {
+describe("a cluster with eight shards", () => {
+  test("gets all of them with its first request, and each log goes to the shard of its slot", async () => {
     const api = new Harness(eight);
     for (const name of names) expect((await put(api, name)).status).toBe(201);
     expect(names).toHaveLength(8);
@@ -58,7 +58,7 @@ describe("a cluster with eight groups", () => {
     expect(await askedDuring(api, () => dataOf(api, a))).toEqual([homeOf(a)]);
   });
 
-  test("serves the other groups while one has no leader", async () => {
+  test("serves the other shards while one has no leader", async () => {
     const api = await withRecord(a);
     api.nodes.leaders.set(homeOf(b), null);
     expect(await put(api, b)).toMatchObject(problem(503, "no-leader"));
@@ -66,7 +66,7 @@ describe("a cluster with eight groups", () => {
     expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(503, "no-leader"));
   });
 
-  test("completes a bootstrap that did not come to all groups", async () => {
+  test("completes a bootstrap that did not come to all shards", async () => {
     const api = new Harness(eight);
     api.nodes.down.add(`${homeOf(b)}/2`);
     await put(api, a);
@@ -81,11 +81,11 @@ test.each([
   ["8", "16"],
   ["1", "8"],
 ])(
-  "a cluster that was made with GROUPS=%s keeps its groups and logs under GROUPS=%s",
+  "a cluster that was made with SHARDS=%s keeps its shards and logs under SHARDS=%s",
   async (first, later) => {
-    const before = new Harness({ LOCAL: "on", GROUPS: first });
+    const before = new Harness({ LOCAL: "on", SHARDS: first });
     for (const name of names) await put(before, name);
-    const after = () => Object.assign(new Harness({ LOCAL: "on", GROUPS: later }), { nodes: before.nodes });
+    const after = () => Object.assign(new Harness({ LOCAL: "on", SHARDS: later }), { nodes: before.nodes });
     for (const name of names) expect((await put(after(), name)).status).toBe(200);
     expect((await after().send("GET", "/v1/logs")).json.logs).toHaveLength(8);
     await after().bootstrap();
@@ -93,8 +93,8 @@ test.each([
   },
 );
 
-test("a wrong GROUPS is refused, and makes nothing", async () => {
-  const api = new Harness({ LOCAL: "on", GROUPS: "3" });
+test("a wrong SHARDS is refused, and makes nothing", async () => {
+  const api = new Harness({ LOCAL: "on", SHARDS: "3" });
   expect(await put(api, "a")).toMatchObject({ json: { type: "/problems/misconfigured" } });
   expect(api.nodes.touched.size).toBe(0);
 });
@@ -127,7 +127,7 @@ test("the pages of a list have each log once, in order, however the logs are spr
   );
 });
 
-describe("a fork whose name belongs to another group", () => {
+describe("a fork whose name belongs to another shard", () => {
   test("lives with its source, where every isolate finds it", async () => {
     const api = await withRecord(a);
     expect((await fork(api, b, a)).status).toBe(201);
@@ -141,7 +141,7 @@ describe("a fork whose name belongs to another group", () => {
     expect(await listed(`?forks_of=${a}`)).toMatchObject([{ name: b }]);
   });
 
-  test("can have forks itself, also in the first group", async () => {
+  test("can have forks itself, also in the first shard", async () => {
     const api = await withRecord(a);
     await fork(api, b, a);
     for (const name of [c, names[0] ?? ""]) {
@@ -150,7 +150,7 @@ describe("a fork whose name belongs to another group", () => {
     }
   });
 
-  test("leaves its name in that group, so that a later log continues its sequence numbers", async () => {
+  test("leaves its name in that shard, so that a later log continues its sequence numbers", async () => {
     const api = await withRecord(a);
     await fork(api, b, a);
     await api.send("DELETE", `/v1/logs/${b}`);
@@ -158,7 +158,7 @@ describe("a fork whose name belongs to another group", () => {
     expect((await fork(api.sibling(), c, b)).status).toBe(201);
   });
 
-  test("is refused if the name was used in another group", async () => {
+  test("is refused if the name was used in another shard", async () => {
     const api = await withRecord(a);
     await put(api, c);
     await api.send("DELETE", `/v1/logs/${c}`);
@@ -204,11 +204,11 @@ describe("a fork whose name belongs to another group", () => {
     );
   });
 
-  test("goes to the group of its source, even if the isolate forgets the source's alias meanwhile", async () => {
+  test("goes to the shard of its source, even if the isolate forgets the source's alias meanwhile", async () => {
     const api = await withRecord(a);
     await fork(api, b, a);
     const { nodes } = api;
-    const { groups } = createApi({
+    const { shards } = createApi({
       nodes: () => nodes,
       now: () => 0,
       random: () => 0,
@@ -219,11 +219,11 @@ describe("a fork whose name belongs to another group", () => {
     const ask = nodes.ask.bind(nodes);
     nodes.ask = (address, request, options) => {
       if (request.kind === "query" && request.slot !== undefined)
-        for (let at = 0; at < 10_000; at += 1) groups.learn(main, `other${at}`, 0);
+        for (let at = 0; at < 10_000; at += 1) shards.learn(main, `other${at}`, 0);
       return ask(address, request, options);
     };
     const command = { ...createCommand(c), fork: { sourceName: b, anchor: null, at: null, subOffset: 0 } };
-    expect(await groups.command(call, main, command)).toMatchObject({ kind: "created" });
+    expect(await shards.command(call, main, command)).toMatchObject({ kind: "created" });
   });
 
   test("is found by a local read of its maker, although a node may not know the alias yet", async () => {

@@ -11,15 +11,15 @@ const LOGS = 1_000;
 const CONNECTIONS = 64;
 
 /**
- * Shows how groups divide the work. All objects share one thread here, so the rate says nothing about Cloudflare. What counts is
+ * Shows how shards divide the work. All objects share one thread here, so the rate says nothing about Cloudflare. What counts is
  * the work of the busiest object.
  */
-export async function printGroups(counts: readonly string[], seconds: number): Promise<void> {
+export async function printShards(counts: readonly string[], seconds: number): Promise<void> {
   const rows = [];
-  for (const groups of counts) {
-    const options = { vars: { GROUPS: groups } };
+  for (const shards of counts) {
+    const options = { vars: { SHARDS: shards } };
     rows.push({
-      groups,
+      shards,
       ...(await withTimberline(storageDirectory(false), options, (cluster) => measure(cluster, seconds))),
     });
   }

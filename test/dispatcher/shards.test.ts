@@ -9,15 +9,15 @@ import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness } from "../worker/api/harness.ts";
 import { Stage } from "./stage.ts";
 
-const groups = ["main", "main~4", "main~8", "main~c"];
+const shards = ["main", "main~4", "main~8", "main~c"];
 
-/** A name that begins with `prefix`, and has a slot of this group. */
-function nameIn(group: number, prefix: string): string {
+/** A name that begins with `prefix`, and has a slot of this shard. */
+function nameIn(shard: number, prefix: string): string {
   const names = Array.from({ length: 99 }, (_, at) => `${prefix}${at}`);
-  return names.find((name) => Math.floor((slotOf(name) * groups.length) / SLOTS) === group) ?? "";
+  return names.find((name) => Math.floor((slotOf(name) * shards.length) / SLOTS) === shard) ?? "";
 }
 
-const [a = "", b = "", c = "", d = ""] = groups.map((_, group) => nameIn(group, "events/"));
+const [a = "", b = "", c = "", d = ""] = shards.map((_, shard) => nameIn(shard, "events/"));
 const wakeStream = nameIn(1, "wake/");
 const pull = { type: "pull-wake", pattern: "events/*", wake_stream: wakeStream };
 
@@ -29,7 +29,7 @@ let pause: Promise<void>;
 
 beforeEach(async () => {
   vi.spyOn(console, "error").mockReturnValue();
-  const vars = { LOCAL: "on", GROUPS: "4" };
+  const vars = { LOCAL: "on", SHARDS: "4" };
   api = new Harness(vars);
   nodes = api.nodes;
   pause = Promise.resolve();
@@ -68,13 +68,13 @@ const untilWoken = (generation: number) =>
     expect(await stage.stored("sub")).toMatchObject({ generation, wake: { isDelivered: true } }),
   );
 
-/** Whether a group has the log that makes a later group report its changes. */
+/** Whether a shard has the log that makes a later shard report its changes. */
 async function isMarked(place: number): Promise<boolean> {
   const query = { kind: "describe", name: SUBSCRIPTIONS_LOG } as const;
-  return (await stage.backing.query(query, (place * SLOTS) / groups.length)).kind === "description";
+  return (await stage.backing.query(query, (place * SLOTS) / shards.length)).kind === "description";
 }
 
-test("a pattern finds the streams of all groups, and the wake goes to the group of its stream", async () => {
+test("a pattern finds the streams of all shards, and the wake goes to the shard of its stream", async () => {
   await stage.put("sub", pull);
   for (const path of [a, b, c, d]) await stage.appendSilently(path);
   await untilWoken(1);
@@ -82,7 +82,7 @@ test("a pattern finds the streams of all groups, and the wake goes to the group 
   expect(pendingIn(await claim())).toEqual([a, b, c, d].sort());
 });
 
-test("no subscription is stored until all groups have the log of the subscriptions", async () => {
+test("no subscription is stored until all shards have the log of the subscriptions", async () => {
   nodes.leaders.set("main~c", null);
   const explicit = { type: "pull-wake", streams: [a], wake_stream: wakeStream };
   await stage.create(a);
@@ -95,7 +95,7 @@ test("no subscription is stored until all groups have the log of the subscriptio
   expect(await Promise.all([0, 1, 2, 3].map(isMarked))).toEqual([true, true, true, true]);
 });
 
-test("other groups are asked only for a missing name, and so a fork is found beside its source", async () => {
+test("other shards are asked only for a missing name, and so a fork is found beside its source", async () => {
   await stage.append(b);
   expect(
     (await api.sendJson("PUT", `/v1/logs/${encodeURIComponent(c)}`, { fork: { source: b } })).status,
@@ -108,17 +108,17 @@ test("other groups are asked only for a missing name, and so a fork is found bes
         ({ request }) =>
           request.kind === "query" && request.query.kind === "ends" && request.query.names.includes(name),
       )
-      .map(({ group }) => group);
+      .map(({ shard }) => shard);
   expect(askedFor(b)).toEqual(["main~4"]);
-  expect(askedFor(c).sort()).toEqual(groups);
+  expect(askedFor(c).sort()).toEqual(shards);
   expect(await cursors()).toEqual({ [b]: 1, [c]: 1 });
   await stage.append(c);
   await untilWoken(1);
   expect(pendingIn(await claim())).toEqual([c]);
 });
 
-/** A subscription with a link in the third group and one in the last. The last has a new record, and then loses its leader. */
-async function withLostGroup(): Promise<void> {
+/** A subscription with a link in the third shard and one in the last. The last has a new record, and then loses its leader. */
+async function withLostShard(): Promise<void> {
   await stage.create(c);
   await stage.create(d);
   await stage.put("sub", pull);
@@ -127,8 +127,8 @@ async function withLostGroup(): Promise<void> {
   nodes.leaders.set("main~c", null);
 }
 
-test("a group without a leader stops no wake for other streams, and its own streams keep their cursors and news", async () => {
-  await withLostGroup();
+test("a shard without a leader stops no wake for other streams, and its own streams keep their cursors and news", async () => {
+  await withLostShard();
   await stage.append(c);
   await untilWoken(1);
   const claimed = await claim();
@@ -146,9 +146,9 @@ test("a group without a leader stops no wake for other streams, and its own stre
   expect(pendingIn(await claim())).toEqual([d]);
 });
 
-test("only the first look waits for a group without a leader, and later ones follow after a pause", async () => {
-  await withLostGroup();
-  // The probe is the first query without names. From then on, whoever waits for this group never ends.
+test("only the first look waits for a shard without a leader, and later ones follow after a pause", async () => {
+  await withLostShard();
+  // The probe is the first query without names. From then on, whoever waits for this shard never ends.
   const ask = nodes.ask.bind(nodes);
   const resumed = Promise.withResolvers<void>();
   vi.spyOn(nodes, "ask").mockImplementation((address, request, options) => {
@@ -167,7 +167,7 @@ test("only the first look waits for a group without a leader, and later ones fol
   await stage.until(async () => expect(pendingIn(await claim())).toEqual([d]));
 });
 
-test("a new stream in a group without a leader is found when the group is back", async () => {
+test("a new stream in a shard without a leader is found when the shard is back", async () => {
   await stage.put("sub", pull);
   await stage.appendSilently(d);
   nodes.leaders.set("main~c", null);

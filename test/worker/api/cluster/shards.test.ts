@@ -1,58 +1,58 @@
 import { describe, expect, test, vi } from "vitest";
 import { ITEM_BYTES } from "../../../../src/core/log/documents.ts";
 import { Harness, problem } from "../harness.ts";
-import { fourGroups, logIn, stop } from "./four-groups.ts";
+import { fourShards, logIn, stop } from "./four-shards.ts";
 
 const cluster = "/v1/cluster";
 const ids = ["0", "4", "8", "c"];
-const idsIn = ({ json }: { readonly json: { readonly groups?: readonly { readonly id: string }[] } }) =>
-  json.groups?.map(({ id }) => id);
+const idsIn = ({ json }: { readonly json: { readonly shards?: readonly { readonly id: string }[] } }) =>
+  json.shards?.map(({ id }) => id);
 
-/** A new isolate with another value of `GROUPS`. */
-const configured = ({ nodes }: Harness, GROUPS: string) =>
-  Object.assign(new Harness({ LOCAL: "on", GROUPS }), { nodes });
+/** A new isolate with another value of `SHARDS`. */
+const configured = ({ nodes }: Harness, SHARDS: string) =>
+  Object.assign(new Harness({ LOCAL: "on", SHARDS }), { nodes });
 
 describe("the status", () => {
-  test("shows the first group and a summary of each, or only the group that is named", async () => {
-    const api = await fourGroups();
+  test("shows the first shard and a summary of each, or only the shard that is named", async () => {
+    const api = await fourShards();
     stop(api, "main~8", 1, 3);
     const { json } = await api.send("GET", cluster);
-    expect(json).toMatchObject({ name: "main", group: "0", leader: 1 });
-    expect(json.groups).toMatchObject(ids.map((id) => ({ id, leader: id === "8" ? null : 1 })));
-    expect(json.groups[2].members[0]).toEqual({
+    expect(json).toMatchObject({ name: "main", shard: "0", leader: 1 });
+    expect(json.shards).toMatchObject(ids.map((id) => ({ id, leader: id === "8" ? null : 1 })));
+    expect(json.shards[2].members[0]).toEqual({
       id: 1,
       region: "wnam",
       part: "voter",
       state: "unreachable",
       error: "down",
     });
-    const one = await api.sibling().send("GET", `${cluster}?group=8`);
-    expect(one.json).toMatchObject({ name: "main", group: "8", leader: null });
+    const one = await api.sibling().send("GET", `${cluster}?shard=8`);
+    expect(one.json).toMatchObject({ name: "main", shard: "8", leader: null });
     expect(idsIn(one)).toBeUndefined();
-    expect(await api.send("GET", `${cluster}?group=2`)).toMatchObject(problem(404, "group-not-found"));
+    expect(await api.send("GET", `${cluster}?shard=2`)).toMatchObject(problem(404, "shard-not-found"));
   });
 
-  test("of one group has no word of groups, and asks each node once", async () => {
+  test("of one shard has no word of shards, and asks each node once", async () => {
     const api = new Harness();
     await api.bootstrap();
     const status = vi.spyOn(api.nodes, "status");
-    for (const path of [cluster, `${cluster}?group=0`, "/metrics", "/readyz"])
-      expect((await api.sibling().send("GET", path)).text).not.toContain("group");
+    for (const path of [cluster, `${cluster}?shard=0`, "/metrics", "/readyz"])
+      expect((await api.sibling().send("GET", path)).text).not.toContain("shard");
     expect(status).toHaveBeenCalledTimes(4 * 3);
   });
 
   test.each(["1", "2", "16"])(
-    "has the true groups under GROUPS=%s, and asks no other object",
+    "has the true shards under SHARDS=%s, and asks no other object",
     async (wrong) => {
-      const api = await fourGroups();
+      const api = await fourShards();
       expect(idsIn(await configured(api, wrong).send("GET", cluster))).toEqual(ids);
-      expect((await configured(api, wrong).send("GET", `${cluster}?group=c`)).json.group).toBe("c");
+      expect((await configured(api, wrong).send("GET", `${cluster}?shard=c`)).json.shard).toBe("c");
       expect(api.nodes.touched.size).toBe(12);
     },
   );
 
-  test("finds the other groups while the first one is silent, and keeps no wrong number", async () => {
-    const api = await fourGroups();
+  test("finds the other shards while the first one is silent, and keeps no wrong number", async () => {
+    const api = await fourShards();
     stop(api, "main", 1, 2, 3);
     expect(idsIn(await configured(api, "2").send("GET", cluster))).toEqual(ids);
     const other = configured(api, "1");
@@ -61,8 +61,8 @@ describe("the status", () => {
     expect(idsIn(await other.send("GET", cluster))).toEqual(ids);
   });
 
-  test("gives the other groups their time while a node of the first one hangs", async () => {
-    const api = await fourGroups();
+  test("gives the other shards their time while a node of the first one hangs", async () => {
+    const api = await fourShards();
     api.nodes.hanging.add("main/1");
     const status = vi.spyOn(api.nodes, "status");
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
@@ -73,56 +73,56 @@ describe("the status", () => {
         timeout: 4_000,
       });
       await vi.advanceTimersByTimeAsync(10_000);
-      expect((await answer).json.groups).toMatchObject([null, 1, 1, 1].map((leader) => ({ leader })));
+      expect((await answer).json.shards).toMatchObject([null, 1, 1, 1].map((leader) => ({ leader })));
     } finally {
       vi.useRealTimers();
     }
   });
 
   test("creates no cluster", async () => {
-    const api = new Harness({ LOCAL: "on", GROUPS: "4" });
-    for (const path of [`${cluster}?group=8`, cluster, "/metrics"])
+    const api = new Harness({ LOCAL: "on", SHARDS: "4" });
+    for (const path of [`${cluster}?shard=8`, cluster, "/metrics"])
       expect(await api.send("GET", path)).toMatchObject(problem(404, "cluster-not-found"));
   });
 });
 
-test("a request for a group that only a wrong GROUPS has makes no such group, so no log can go there", async () => {
-  const api = await fourGroups();
+test("a request for a shard that only a wrong SHARDS has makes no such shard, so no log can go there", async () => {
+  const api = await fourShards();
   stop(api, "main", 1, 2, 3);
   const wrong = configured(api, "16");
-  await wrong.sendJson("POST", `${cluster}/leader?group=1`, { node: 2 });
+  await wrong.sendJson("POST", `${cluster}/leader?shard=1`, { node: 2 });
   expect(await api.nodes.status({ cluster: "main~1", id: 1, region: "wnam" })).toBeNull();
   api.nodes.down.clear();
   expect(idsIn(await wrong.send("GET", cluster))).toEqual(ids);
 });
 
-test("leadership, members and a crash concern only the group that is named", async () => {
-  const api = await fourGroups();
-  await api.sibling().sendJson("POST", `${cluster}/leader?group=4`, { node: 2 });
-  await api.sibling().sendJson("POST", `${cluster}/members?group=8`, { add: [{ region: "oc" }] });
-  await api.sibling().sendJson("POST", `${cluster}/members?group=c`, { remove: [3] });
-  expect((await api.send("GET", cluster)).json.groups).toMatchObject([
+test("leadership, members and a crash concern only the shard that is named", async () => {
+  const api = await fourShards();
+  await api.sibling().sendJson("POST", `${cluster}/leader?shard=4`, { node: 2 });
+  await api.sibling().sendJson("POST", `${cluster}/members?shard=8`, { add: [{ region: "oc" }] });
+  await api.sibling().sendJson("POST", `${cluster}/members?shard=c`, { remove: [3] });
+  expect((await api.send("GET", cluster)).json.shards).toMatchObject([
     { leader: 1, configuration: { voters: [1, 2, 3] } },
     { leader: 2, configuration: { voters: [1, 2, 3] } },
     { leader: 1, configuration: { voters: [1, 2, 3, 4] } },
     { leader: 1, configuration: { voters: [1, 2] } },
   ]);
   const added = await api.nodes.status({ cluster: "main~8", id: 4, region: "oc" });
-  expect(added?.identity.groups).toBe(4);
+  expect(added?.identity.shards).toBe(4);
   const abort = vi.spyOn(api.nodes, "abort");
-  await api.sibling().send("POST", "/v1/local/nodes/2/abort?group=c");
+  await api.sibling().send("POST", "/v1/local/nodes/2/abort?shard=c");
   expect(abort.mock.calls).toMatchObject([[{ cluster: "main~c", id: 2 }, false]]);
 });
 
-test("the cluster is ready only if each group has a leader", async () => {
-  const api = await fourGroups();
+test("the cluster is ready only if each shard has a leader", async () => {
+  const api = await fourShards();
   expect((await api.sibling().send("GET", "/readyz")).status).toBe(200);
   stop(api, "main~c", 1, 2);
   expect(await api.sibling().send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
 });
 
-test("the metrics have the nodes of each group, and the lag of consumers in the groups that answer", async () => {
-  const api = await fourGroups();
+test("the metrics have the nodes of each shard, and the lag of consumers in the shards that answer", async () => {
+  const api = await fourShards();
   const [log, lost] = [logIn("8"), logIn("c")];
   await api.send("PUT", `/v1/logs/${log}`);
   await api.appendRecords(log, { data: "a" }, { data: "b" });
@@ -131,8 +131,8 @@ test("the metrics have the nodes of each group, and the lag of consumers in the 
   const { text } = await api.sibling().send("GET", `/metrics?consumers=${log},${lost}`);
   expect(text.match(/^timberline_node_up\{/gm)).toHaveLength(12);
   expect(text.match(/^# TYPE timberline_node_up /gm)).toHaveLength(1);
-  expect(text).toContain('timberline_node_up{cluster="main",group="0",node="1",region="wnam"} 1');
-  expect(text).toContain('timberline_node_up{cluster="main",group="c",node="1",region="wnam"} 0');
+  expect(text).toContain('timberline_node_up{cluster="main",shard="0",node="1",region="wnam"} 1');
+  expect(text).toContain('timberline_node_up{cluster="main",shard="c",node="1",region="wnam"} 0');
   expect(text).toContain(`timberline_consumer_lag_records{cluster="main",log="${log}",consumer="mail"} 2`);
 });
 
@@ -140,20 +140,20 @@ describe("a tenant", () => {
   const limit = (api: Harness, prefix: string) =>
     api.sendJson("PUT", `${cluster}/tenants/${prefix}/limits`, { logs: 5 });
 
-  /** The groups whose leaders were asked to store a document. */
+  /** The shards whose leaders were asked to store a document. */
   const storing = ({ nodes }: Harness): readonly string[] =>
     [
       ...new Set(
         nodes.asked
           .filter(({ request }) => request.kind === "command" && request.command.kind === "document")
-          .map(({ group }) => group),
+          .map(({ shard }) => shard),
       ),
     ].sort();
 
-  test("gets its limits in each group that has a leader, and the answer names the others", async () => {
-    const api = await fourGroups();
+  test("gets its limits in each shard that has a leader, and the answer names the others", async () => {
+    const api = await fourShards();
     api.nodes.leaders.set("main", null);
-    // The clock of the harness moves as soon as one group waits, so that group must come last.
+    // The clock of the harness moves as soon as one shard waits, so that shard must come last.
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (...asked) => {
       if (asked[0].cluster === "main") await new Promise((resolve) => setTimeout(resolve));
@@ -167,15 +167,15 @@ describe("a tenant", () => {
     expect(storing(api)).toEqual(["main", "main~4", "main~8", "main~c"]);
   });
 
-  test("uses the sum of what it has in each group", async () => {
-    const api = await fourGroups();
+  test("uses the sum of what it has in each shard", async () => {
+    const api = await fourShards();
     for (const id of ids) await api.send("PUT", `/v1/logs/${logIn(id)}`);
     const { json } = await api.sibling().send("GET", `${cluster}/tenants/log`);
     expect(json).toMatchObject({ logs: 4, bytes: 4 * ITEM_BYTES, complete: true });
   });
 
   test("with endless logs can't make a page of tenants pass the bound on calls", async () => {
-    const api = new Harness({ LOCAL: "on", GROUPS: "16" });
+    const api = new Harness({ LOCAL: "on", SHARDS: "16" });
     await api.bootstrap();
     for (let at = 0; at < 20; at += 1) await limit(api, `t${at}`);
     const ask = api.nodes.ask.bind(api.nodes);

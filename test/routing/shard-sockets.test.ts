@@ -6,10 +6,10 @@ import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 
-// Of two groups, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
+// Of two shards, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
 let api: Streams;
 beforeEach(async () => {
-  api = new Streams({ LOCAL: "on", GROUPS: "2" });
+  api = new Streams({ LOCAL: "on", SHARDS: "2" });
   await api.put("orders", plain);
   await api.put("source", plain, "first");
   await fork("copy");
@@ -32,15 +32,15 @@ describe("a session", () => {
     ["copy", "main~8", { log: "copy", slot: slotOf("source") }],
     ["other", "main~8", undefined],
     [null, "main", undefined],
-  ])("for the log %s opens in the group %s", async (log, group, alias) => {
+  ])("for the log %s opens in the shard %s", async (log, shard, alias) => {
     const socket = await opened(`/v1/sessions${log === null ? "" : `?log=${log}`}`);
-    expect(socket).toMatchObject({ group, opening: { cluster: "main" } });
+    expect(socket).toMatchObject({ shard, opening: { cluster: "main" } });
     expect(socket?.opening.alias).toEqual(alias);
   });
 
   test("follows a name that has become a fork, although a node does not know that yet", async () => {
     const isolate = api.sibling();
-    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.group).toBe("main");
+    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.shard).toBe("main");
     await fork("later");
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = (node, request, options) => {
@@ -51,12 +51,12 @@ describe("a session", () => {
         options,
       );
     };
-    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.group).toBe("main~8");
+    expect((await opened("/v1/sessions?log=later", upgrade, isolate))?.shard).toBe("main~8");
   });
 
   test("needs no leader for a log that exists, and its problem names the cluster", async () => {
-    for (const group of ["main", "main~8"]) api.nodes.leaders.set(group, null);
-    expect((await opened("/v1/sessions?log=copy"))?.group).toBe("main~8");
+    for (const shard of ["main", "main~8"]) api.nodes.leaders.set(shard, null);
+    expect((await opened("/v1/sessions?log=copy"))?.shard).toBe("main~8");
     for (const id of [1, 2, 3]) api.nodes.socketFaults.set(`main~8/${id}`, 404);
     for (const log of ["copy", "other"])
       expect(await api.send("GET", `/v1/sessions?log=${log}`, { headers: upgrade })).toMatchObject(
@@ -66,14 +66,14 @@ describe("a session", () => {
 
   test("does not show a tenant where the logs of others are", async () => {
     const secret = "a secret of a good length, for tests";
-    const guarded = Object.assign(new Streams({ JWT_SECRET: secret, GROUPS: "2" }), { nodes: api.nodes });
+    const guarded = Object.assign(new Streams({ JWT_SECRET: secret, SHARDS: "2" }), { nodes: api.nodes });
     const token = await sign({ actions: ["read"], prefix: "s", exp: Date.now() / 1_000 + 60 }, secret);
     const headers = { ...upgrade, Authorization: `Bearer ${token}` };
-    expect((await opened("/v1/sessions?log=copy", headers, guarded))?.group).toBe("main");
-    expect((await opened("/v1/sessions?log=source", headers, guarded))?.group).toBe("main~8");
+    expect((await opened("/v1/sessions?log=copy", headers, guarded))?.shard).toBe("main");
+    expect((await opened("/v1/sessions?log=source", headers, guarded))?.shard).toBe("main~8");
   });
 
-  test("of a cluster with one group knows nothing of groups, and costs one query", async () => {
+  test("of a cluster with one shard knows nothing of shards, and costs one query", async () => {
     api = new Streams();
     await api.put("orders", plain);
     api.nodes.asked.length = 0;
@@ -89,22 +89,22 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
     ["events", records, { Accept: "text/event-stream" }],
     ["bell", `${records}&wait=5000`, { Accept: "application/json" }],
     ["bell", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],
-  ])("gets its %s in the log's group, with an index of that group: %s", async (face, path, headers) => {
+  ])("gets its %s in the log's shard, with an index of that shard: %s", async (face, path, headers) => {
     const index = Number((await api.read(log)).headers.get("Timberline-Index"));
     const socket = await opened(path, headers);
     expect(socket).toMatchObject({
-      group: "main~8",
+      shard: "main~8",
       opening: { face, cluster: "main", position: { minIndex: index } },
     });
     expect(socket?.opening).not.toHaveProperty("slot");
   });
 });
 
-test("a long poll whose log moves waits for a bell in the new group, and in no node", async () => {
+test("a long poll whose log moves waits for a bell in the new shard, and in no node", async () => {
   const { nodes } = api;
   const [ask, socket] = [nodes.ask.bind(nodes), nodes.socket.bind(nodes)];
   const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
-  // Until the first bell is open, `main` seems to be the only group.
+  // Until the first bell is open, `main` seems to be the only shard.
   nodes.ask = async (node, request, options) => {
     const isSplit = nodes.sockets.length > 0;
     const { answer } = await ask(isSplit ? node : { ...node, cluster: "main~8" }, request, options);
@@ -118,6 +118,6 @@ test("a long poll whose log moves waits for a bell in the new group, and in no n
   };
   nodes.asked.length = 0;
   expect(await api.sibling().read("source", "?from=1&wait=5000")).toMatchObject({ status: 200 });
-  expect(nodes.sockets.map(({ group }) => group)).toEqual(["main", "main~8"]);
+  expect(nodes.sockets.map(({ shard }) => shard)).toEqual(["main", "main~8"]);
   for (const { request } of nodes.asked) expect(request).toMatchObject({ query: { waitMs: 0 } });
 });

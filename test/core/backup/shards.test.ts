@@ -5,11 +5,11 @@ import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { frame, framesOf } from "../../../src/core/backup/frames.ts";
 import { theEnd } from "../../../src/core/backup/moment.ts";
 import { pack } from "../../../src/core/log/packed.ts";
-import { groupNameAt, SLOTS } from "../../../src/core/log/slot.ts";
+import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { groupsIn, partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { partsIn, shardsIn } from "../../../src/tools/cli/backup/parts-in.ts";
 import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { Program } from "../../tools/cli/program.ts";
@@ -25,8 +25,8 @@ const [fork, deeper, orphan] = [nameIn(3, "c:"), nameIn(0, "deeper"), nameIn(1, 
 const reused = nameIn(2, "reused");
 const names = [a, b, gone, fork, deeper, orphan, reused];
 
-async function lived(groups: number): Promise<Harness> {
-  const api = clusterWith(groups);
+async function lived(shards: number): Promise<Harness> {
+  const api = clusterWith(shards);
   const make = async (name: string, source?: string): Promise<void> => {
     await done(api.sendJson("PUT", `/v1/logs/${name}`, source === undefined ? {} : { fork: { source } }));
     for (const at of [1, 2]) await done(api.appendRecords(name, { data: `${name} ${at}` }));
@@ -60,11 +60,11 @@ test.each([
   [1, 4],
   [4, 2],
   [2, 16],
-])("a backup of %i groups is restored into %i, and twice as once", async (from, to) => {
+])("a backup of %i shards is restored into %i, and twice as once", async (from, to) => {
   const original = await lived(from);
   const file = await backedUp(original);
   const contents = await contentsOf(partsIn([file]), theEnd);
-  expect(contents.groups).toHaveLength(from);
+  expect(contents.shards).toHaveLength(from);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
   const copy = clusterWith(to);
@@ -74,7 +74,7 @@ test.each([
   expect(await dataOf(copy, deeper)).toHaveLength(7);
 });
 
-test("one log comes from its own group, though logs of other groups have the same ids", async () => {
+test("one log comes from its own shard, though logs of other shards have the same ids", async () => {
   const original = await lived(4);
   const file = await backedUp(original);
   for (const name of [a, b, deeper, orphan])
@@ -83,29 +83,29 @@ test("one log comes from its own group, though logs of other groups have the sam
     );
 });
 
-/** A file with a group for each of these storages, as they are. */
-async function fileOfGroups(archives: readonly SmallArchive[]): Promise<string> {
-  const groups = archives.map((archive, at) =>
+/** A file with a shard for each of these storages, as they are. */
+async function fileOfShards(archives: readonly SmallArchive[]): Promise<string> {
+  const shards = archives.map((archive, at) =>
     backUp(archive, undefined, toIndex(0), {
-      cluster: { name: groupNameAt("main", (at * SLOTS) / archives.length), groups: archives.length },
+      cluster: { name: shardNameAt("main", (at * SLOTS) / archives.length), shards: archives.length },
     }),
   );
-  return fileOf(Buffer.concat((await Promise.all(groups)).flat()));
+  return fileOf(Buffer.concat((await Promise.all(shards)).flat()));
 }
 
 const fillsOf = async (api: Harness, name: string) =>
   (await api.read(name)).json.records.map(({ base64 }: { base64: string }) => atob(base64).charCodeAt(0));
 
-test("archived records come from the archive of their own group", async () => {
-  const archives = [a, gone].map((name, group) => {
+test("archived records come from the archive of their own shard", async () => {
+  const archives = [a, gone].map((name, shard) => {
     const archive = new SmallArchive(begun(memoryStorage()));
-    const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * group + at }));
+    const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * shard + at }));
     run(archive.storage, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
-    for (let volume = 0; volume <= group; volume += 1) archive.take(name, 2_000);
+    for (let volume = 0; volume <= shard; volume += 1) archive.take(name, 2_000);
     compact(archive.storage);
     return archive;
   });
-  const file = await fileOfGroups(archives);
+  const file = await fileOfShards(archives);
   const { logs } = await contentsOf(partsIn([file]), theEnd);
   expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
   const copy = await restore(clusterWith(4), [file]);
@@ -118,25 +118,25 @@ test("archived records come from the archive of their own group", async () => {
 test.each([
   ["newer", [2_000, 1_000]],
   ["older", [1_000, 2_000]],
-])("of two logs with one name, the one in the name's own group keeps it if it is %s", async (_, times) => {
-  const archives = times.map((now, group) => {
+])("of two logs with one name, the one in the name's own shard keeps it if it is %s", async (_, times) => {
+  const archives = times.map((now, shard) => {
     const storage = begun(memoryStorage());
-    const made = group === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
+    const made = shard === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
     run(storage, made, { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
-  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main" }]);
+  const { logs } = await contentsOf(partsIn([await fileOfShards(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
 });
 
-test("of forks with one name in other groups than the name's, the newest keeps it", async () => {
-  const archives = [0, 1_000, 3_000, 2_000].map((now, group) => {
-    const [storage, source] = [begun(memoryStorage()), nameIn(group, "source")];
-    run(storage, [createCommand(source), ...(group === 0 ? [] : [forkOf(source, a)])], { now });
+test("of forks with one name in other shards than the name's, the newest keeps it", async () => {
+  const archives = [0, 1_000, 3_000, 2_000].map((now, shard) => {
+    const [storage, source] = [begun(memoryStorage()), nameIn(shard, "source")];
+    run(storage, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(partsIn([await fileOfGroups(archives)]), theEnd);
-  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main~8" }]);
+  const { logs } = await contentsOf(partsIn([await fileOfShards(archives)]), theEnd);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
 test("of two logs with one name, one that was deleted later does not keep the other from being restored", async () => {
@@ -144,21 +144,21 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   run(other, [createCommand(gone), forkOf(gone, a)], { now: 1_000 });
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
-  const file = await fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+  const file = await fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
   const { logs } = await contentsOf(partsIn([file]), theEnd);
-  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ group: "main", deleted: false }]);
+  expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
 
 describe("a log that another log of its name hides", () => {
   const deep = `${gone}~deep`;
 
-  /** In the second group, `name` is a fork with a fork of its own. The first group has a newer log of that name. */
+  /** In the second shard, `name` is a fork with a fork of its own. The first shard has a newer log of that name. */
   function fileWith(name: string, last: readonly Command[] = []): Promise<string> {
     const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
     const forks = [forkOf(gone, name), appendTo(name, { fill: 2 }), forkOf(name, deep)];
     run(other, [createCommand(gone), appendTo(gone, { fill: 1 }), ...forks, ...last], { now: 1_000 });
     run(home, [createCommand(name), appendTo(name, { fill: 3 })], { now: 2_000 });
-    return fileOfGroups([new SmallArchive(home), new SmallArchive(other)]);
+    return fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
   }
 
   test("still gives its records to its forks, although it is deleted", async () => {
@@ -190,7 +190,7 @@ describe("a log that another log of its name hides", () => {
   });
 });
 
-describe("a backup of several groups", () => {
+describe("a backup of several shards", () => {
   test("is not whole after any of its parts but the last, and goes on from each", async () => {
     const original = await lived(4);
     const path = await backedUp(original);
@@ -200,7 +200,7 @@ describe("a backup of several groups", () => {
     expect(parts).toHaveLength(12);
     for (let count = 1; count < parts.length; count += 1) {
       const cut = fileOf(Buffer.concat(parts.slice(0, count)));
-      await expect(groupsIn(cut)).rejects.toThrow("end is missing");
+      await expect(shardsIn(cut)).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, [], cut);
       expect((await contentsOf(partsIn([cut]), theEnd)).logs).toEqual(logs);
@@ -211,13 +211,13 @@ describe("a backup of several groups", () => {
     }
   });
 
-  test("goes on from an earlier one in each group, but not from one of another cluster", async () => {
+  test("goes on from an earlier one in each shard, but not from one of another cluster", async () => {
     const original = await lived(4);
     const monday = await backedUp(original);
     for (const name of [orphan, fork]) await done(original.appendRecords(name, { data: "tuesday" }));
-    const tuesday = await backedUp(original, await groupsIn(monday));
+    const tuesday = await backedUp(original, await shardsIn(monday));
     await done(original.send("DELETE", `/v1/logs/${b}`));
-    const wednesday = await backedUp(original, await groupsIn(tuesday));
+    const wednesday = await backedUp(original, await shardsIn(tuesday));
     expect(await seen(await restore(clusterWith(2), [monday, tuesday, wednesday]))).toEqual(
       await seen(original),
     );
@@ -226,11 +226,11 @@ describe("a backup of several groups", () => {
     original.nodes.clock += 1;
     const other = clusterWith(4);
     other.nodes.clock = original.nodes.clock;
-    await expect(backedUp(other, await groupsIn(monday))).rejects.toThrow("another backup");
+    await expect(backedUp(other, await shardsIn(monday))).rejects.toThrow("another backup");
   });
 });
 
-describe("a request with steps for several groups", () => {
+describe("a request with steps for several shards", () => {
   const send = (api: Harness, steps: readonly object[]) =>
     api.send("POST", "/v1/cluster/restore", { body: new Uint8Array(pack(steps)) });
   const step = (name: string, one: object) => ({ kind: "restore", name, from: "file", step: one });
@@ -255,7 +255,7 @@ describe("a request with steps for several groups", () => {
     return calls;
   }
 
-  test("makes one call to each group, and one more in a new isolate", async () => {
+  test("makes one call to each shard, and one more in a new isolate", async () => {
     const [four, one] = [clusterWith(4), clusterWith(1)];
     for (const api of [four, one]) await api.send("GET", "/v1/logs");
     expect(await callsFor(four, [...many.map((name) => begin(name)), ...many.map(skip)])).toEqual([5]);
@@ -287,7 +287,7 @@ describe("a request with steps for several groups", () => {
     expect([(await send(api, skips)).status, most]).toEqual([204, 16]);
   });
 
-  test("answers in time if the groups are slow", async () => {
+  test("answers in time if the shards are slow", async () => {
     const api = clusterWith(4);
     await api.send("GET", "/v1/logs");
     const ask = api.nodes.ask.bind(api.nodes);
@@ -304,15 +304,15 @@ describe("a request with steps for several groups", () => {
     const api = clusterWith(4);
     await done(send(api, [begin(b), begin(fork, b), skip(b)]));
     expect((await api.send("GET", `/v1/logs/${fork}`)).json).toMatchObject({ earliest: 0, tail: 0 });
-    const order = api.nodes.asked.flatMap(({ group, request }) => {
-      if (group !== "main~4") return [];
+    const order = api.nodes.asked.flatMap(({ shard, request }) => {
+      if (shard !== "main~4") return [];
       if (request.kind === "commands") return request.commands.map(({ name }) => name);
       return request.kind === "command" ? request.command.name : [];
     });
     expect(order).toEqual([b, fork, b]);
   });
 
-  test("fails while a group has no leader, and can be sent again", async () => {
+  test("fails while a shard has no leader, and can be sent again", async () => {
     const api = clusterWith(4);
     await api.send("GET", "/v1/logs");
     api.nodes.leaders.set("main~4", null);

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Program } from "../../../tools/cli/program.ts";
 import type { Harness } from "../harness.ts";
-import { fourGroups, report, stop } from "./four-groups.ts";
+import { fourShards, report, stop } from "./four-shards.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -23,43 +23,43 @@ async function programFor(api: Harness): Promise<Program> {
   return new Program(tmpdir(), { TIMBERLINE_URL: `http://127.0.0.1:${port}`, NO_COLOR: "1" });
 }
 
-test("the command line names the group with trouble", async () => {
-  const api = await fourGroups();
+test("the command line names the shard with trouble", async () => {
+  const api = await fourShards();
   const program = await programFor(api);
   stop(api, "main~8", 1, 3);
   const { stdout } = await program.run("status");
-  expect(stdout).toMatch(/^main {2}4 groups {2}Group 8: Only 1 of 3 nodes answers/);
+  expect(stdout).toMatch(/^main {2}4 shards {2}Shard 8: Only 1 of 3 nodes answers/);
   expect(stdout).toMatch(/^8 +none +1 +can't append +1 \(wnam\), 3 \(weur\)/m);
-  expect((await program.run("doctor")).stdout).toMatch(/wrong +health +Group 8: Only 1 of 3/);
-  const groups = (await program.run("groups", "--json")).stdout.trimEnd().split("\n");
-  expect(groups.map((line) => JSON.parse(line))).toMatchObject([1, 1, null, 1].map((leader) => ({ leader })));
+  expect((await program.run("doctor")).stdout).toMatch(/wrong +health +Shard 8: Only 1 of 3/);
+  const shards = (await program.run("shards", "--json")).stdout.trimEnd().split("\n");
+  expect(shards.map((line) => JSON.parse(line))).toMatchObject([1, 1, null, 1].map((leader) => ({ leader })));
 });
 
-test("`members move` replaces a region in all groups, and a second run does what the first could not", async () => {
-  const api = await fourGroups();
+test("`members move` replaces a region in all shards, and a second run does what the first could not", async () => {
+  const api = await fourShards();
   const program = await programFor(api);
-  for (const group of ["main", "main~4", "main~8", "main~c"]) api.nodes.down.add(`${group}/3`);
+  for (const shard of ["main", "main~4", "main~8", "main~c"]) api.nodes.down.add(`${shard}/3`);
   api.nodes.membership.refusals.push("change-under-way");
   const first = await program.run("members", "move", "weur", "eeur");
   expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining("Run the same command again") });
-  expect(first.stdout.match(/^Group \w: The voters are 1, 2, 4 now/gm)).toHaveLength(3);
+  expect(first.stdout.match(/^Shard \w: The voters are 1, 2, 4 now/gm)).toHaveLength(3);
   const second = await program.run("members", "move", "weur", "eeur");
-  expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Group \w: [^\n]*\n$/) });
+  expect(second).toMatchObject({ code: 0, stdout: expect.stringMatching(/^Shard \w: [^\n]*\n$/) });
   const members = ["wnam", "enam", "eeur"].map((region) => ({ region }));
-  expect((await api.send("GET", "/v1/cluster")).json.groups).toMatchObject(Array(4).fill({ members }));
+  expect((await api.send("GET", "/v1/cluster")).json.shards).toMatchObject(Array(4).fill({ members }));
 });
 
-test("`members move` does not report success while a group is being split off", async () => {
-  const api = await fourGroups();
+test("`members move` does not report success while a shard is being split off", async () => {
+  const api = await fourShards();
   const split = { at: 0xa000, regions: ["wnam", "enam", "weur"], since: 0, waitsFor: [3] };
   report(api, "main~8", { split: { ...split, step: "copying" } });
   const { code, stderr } = await (await programFor(api)).run("members", "move", "weur", "eeur");
-  expect(stderr).toContain("Group a comes from a split, and may have nodes in weur");
+  expect(stderr).toContain("Shard a comes from a split, and may have nodes in weur");
   expect(code).toBe(1);
 });
 
-test("`groups cancel` cancels a split only while it copies", async () => {
-  const api = await fourGroups();
+test("`shards cancel` cancels a split only while it copies", async () => {
+  const api = await fourShards();
   const program = await programFor(api);
   const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
   report(api, "main~8", { split: { ...split, step: "founding" } });
@@ -70,15 +70,15 @@ test("`groups cancel` cancels a split only while it copies", async () => {
     .mockImplementation(async (to, request, asked) =>
       request.kind === "split" ? cancelled : askNode(to, request, asked),
     );
-  expect(await program.run("groups", "cancel")).toMatchObject({
+  expect(await program.run("shards", "cancel")).toMatchObject({
     code: 1,
     stderr: expect.stringContaining("a split only goes forward"),
   });
   expect(ask).not.toHaveBeenCalled();
   report(api, "main~8", { split: { ...split, step: "copying" } });
-  expect(await program.run("groups", "cancel")).toMatchObject({
+  expect(await program.run("shards", "cancel")).toMatchObject({
     code: 0,
-    stdout: "The split is cancelled, and group 8 keeps all its logs.\n",
+    stdout: "The split is cancelled, and shard 8 keeps all its logs.\n",
   });
   expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
     { cluster: "main~8" },

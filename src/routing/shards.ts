@@ -1,13 +1,13 @@
 import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
-import { aliasCommand, clusterNameOf, firstSlotOf, groupsMax, slotOf, slotOfLife } from "../core/log/slot.ts";
+import { aliasCommand, clusterNameOf, firstSlotOf, shardsMax, slotOf, slotOfLife } from "../core/log/slot.ts";
 import { createCommand, sourceOf } from "../core/log/state.ts";
 import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
-import { canRepeat, isGroupLost } from "./attempts.ts";
+import { canRepeat, isShardLost } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
 import type { Roster } from "./targets.ts";
@@ -16,14 +16,14 @@ import type { Call } from "./world.ts";
 /** A query about one log. */
 export type LogQuery = Extract<Query, { readonly name: string }>;
 
-/** The answer of the log's own group, with that group and the node that gave it. */
+/** The answer of the log's own shard, with that shard and the node that gave it. */
 export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>>, Holder {
   readonly node: NodeId;
 }
 
 /** Where the logs of a name are, as far as this isolate knows. */
 export interface Holder {
-  readonly group: Cluster;
+  readonly shard: Cluster;
   /** The slot that an alias has named. Null: the name's own slot counts. */
   readonly alias: number | null;
 }
@@ -38,14 +38,14 @@ function recordBytesIn(result: QueryResult): number {
 /** The most aliases that are remembered. If there are more, all are forgotten. */
 const aliasesMax = 10_000;
 
-/** The most times that a request is sent on. Each group can name a split that the isolate did not know, and an alias. */
-const hopsMax = 2 * groupsMax + 1;
+/** The most times that a request is sent on. Each shard can name a split that the isolate did not know, and an alias. */
+const hopsMax = 2 * shardsMax + 1;
 
 /**
- * Sends the requests about a log to the Raft group that holds it (decision 24). That is the group with the slot of the log's name,
- * unless that group has an alias for the name. What this class remembers only saves calls: a node refuses the logs of other groups.
+ * Sends the requests about a log to the Raft group that holds it (decision 24). That is the shard with the slot of the log's name,
+ * unless that shard has an alias for the name. What this class remembers only saves calls: a node refuses the logs of other shards.
  */
-export class Groups {
+export class Shards {
   readonly #router: Router;
   readonly #roster: Roster;
   /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one. */
@@ -56,33 +56,33 @@ export class Groups {
     this.#roster = roster;
   }
 
-  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given group. */
+  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
   holder(cluster: Cluster, name: string): Holder {
-    const groups = this.#roster.groups(cluster);
-    if (groups === null || systemLogs.includes(name)) return { group: cluster, alias: null };
+    const shards = this.#roster.shards(cluster);
+    if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
     const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
-    const isAlone = groups.length === 1 && groups[0]?.name === cluster.name;
-    return { group: isAlone ? cluster : groupAt(groups, alias ?? slotOf(name)), alias };
+    const isAlone = shards.length === 1 && shards[0]?.name === cluster.name;
+    return { shard: isAlone ? cluster : shardAt(shards, alias ?? slotOf(name)), alias };
   }
 
-  /** Notes an alias that a group has reported. */
+  /** Notes an alias that a shard has reported. */
   learn(cluster: Cluster, name: string, slot: number): void {
     if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
     this.#aliases.set(keyOf(cluster, name), slot);
   }
 
   /**
-   * Sends a command to the leader of its log's group. A new fork is made in the group of its source. Throws as `Router.command`, but
+   * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws as `Router.command`, but
    * never `moved`.
    */
   command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
-    const send = (at: Call, { group }: Holder) => this.#router.command(at, group, command);
+    const send = (at: Call, { shard }: Holder) => this.#router.command(at, shard, command);
     return this.#follow(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Asks a node of the log's group. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
+  /** Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
   async query<Q extends LogQuery>(
     call: Call,
     cluster: Cluster,
@@ -92,7 +92,7 @@ export class Groups {
     let asked: Holder | undefined;
     const send = (at: Call, holder: Holder) => {
       asked = holder;
-      return this.#router.query(at, holder.group, build);
+      return this.#router.query(at, holder.shard, build);
     };
     const answer = await this.#follow<QueryAnswer>(call, cluster, name, send);
     const { kind }: QueryResult = answer.result;
@@ -102,7 +102,7 @@ export class Groups {
     return Object.assign(answer, asked) as Found<Q>;
   }
 
-  /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's group. */
+  /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
   #mayLackAlias(cluster: Cluster, { consistency, minIndex }: QueryRequest): boolean {
     return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
@@ -118,7 +118,7 @@ export class Groups {
     let call = first;
     for (let hops = 0; hops < hopsMax; hops += 1) {
       const holder = this.holder(cluster, name);
-      const { group, alias } = holder;
+      const { shard, alias } = holder;
       try {
         const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
         const answer = await send(at, holder);
@@ -126,21 +126,21 @@ export class Groups {
         if (slot === null) return answer;
         this.learn(cluster, name, slot);
       } catch (error) {
-        // The group that refused has named its splits. A new isolate also learns so how many groups there are.
+        // The shard that refused has named its splits. A new isolate also learns so how many shards there are.
         if (isProblem(error, "moved")) continue;
-        if (this.holder(cluster, name).group.name === group.name) throw error;
-        // The witness of a lost first group has told how many groups there are.
-        if (isGroupLost(error)) continue;
+        if (this.holder(cluster, name).shard.name === shard.name) throw error;
+        // The witness of a lost first shard has told how many shards there are.
+        if (isShardLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
-        // The group that has the log now has all that is left of it, so it can tell a duplicate.
+        // The shard that has the log now has all that is left of it, so it can tell a duplicate.
         call = { ...call, mayHaveHappened: true };
       }
     }
-    throw new Error(`no group has answered for ${name} after ${hopsMax} calls`);
+    throw new Error(`no shard has answered for ${name} after ${hopsMax} calls`);
   }
 
   /**
-   * Makes a fork. A group says `source-not-found` also if another group has the source. Then the name gets an alias if it can, and
+   * Makes a fork. A shard says `source-not-found` also if another shard has the source. Then the name gets an alias if it can, and
    * the command is sent again.
    */
   async #fork<C extends Command>(
@@ -151,18 +151,18 @@ export class Groups {
   ): Promise<OutcomeOf<C>> {
     const { name } = command;
     let asked = cluster;
-    const send = (at: Call, { group }: Holder) => {
-      asked = group;
-      return this.#router.command(at, group, command);
+    const send = (at: Call, { shard }: Holder) => {
+      asked = shard;
+      return this.#router.command(at, shard, command);
     };
     for (let known: readonly Cluster[] | null = null, slot = 0; ; ) {
       const outcome = await this.#follow(call, cluster, name, send, true);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
         return outcome;
-      // If the groups are still the same after an attempt, no split has come between the name and its source.
-      if (known === this.#roster.groups(cluster))
-        return asked.name === this.#groupAt(cluster, slot).name ? outcome : refused("name-taken");
-      known = this.#roster.groups(cluster);
+      // If the shards are still the same after an attempt, no split has come between the name and its source.
+      if (known === this.#roster.shards(cluster))
+        return asked.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
+      known = this.#roster.shards(cluster);
       const query = { kind: "describe", name: source } as const;
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
       const { result } = await this.query(call, cluster, source, () => request);
@@ -175,13 +175,13 @@ export class Groups {
   }
 
   /**
-   * Lets a name lead to a slot of another group, unless the name was used or has an alias. The next attempt of the fork shows where
+   * Lets a name lead to a slot of another shard, unless the name was used or has an alias. The next attempt of the fork shows where
    * the name leads. Returns any other refusal.
    */
   async #writeAlias(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
     const { name } = fork;
-    const home = this.#groupAt(cluster, slotOf(name));
-    if (home === this.#groupAt(cluster, slot)) return null;
+    const home = this.#shardAt(cluster, slotOf(name));
+    if (home === this.#shardAt(cluster, slot)) return null;
     try {
       const foreseen = await this.#dryRun(call, cluster, fork, slot);
       if (foreseen !== null) return foreseen;
@@ -196,12 +196,12 @@ export class Groups {
     }
   }
 
-  /** Why the group of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this is asked first. */
+  /** Why the shard of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this is asked first. */
   async #dryRun(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore that fails is run again, and then needs its alias.
     if (fork.kind !== "create") return null;
     const there = { ...call, carried: { ...call.carried, slot } };
-    const outcome = await this.#router.command(there, this.#groupAt(cluster, slot), {
+    const outcome = await this.#router.command(there, this.#shardAt(cluster, slot), {
       ...fork,
       isDryRun: true,
     });
@@ -209,8 +209,8 @@ export class Groups {
     return refusal?.reason === "moved" ? null : refusal;
   }
 
-  #groupAt(cluster: Cluster, slot: number): Cluster {
-    return groupAt(this.#roster.groups(cluster) ?? [], slot);
+  #shardAt(cluster: Cluster, slot: number): Cluster {
+    return shardAt(this.#roster.shards(cluster) ?? [], slot);
   }
 }
 
@@ -221,11 +221,11 @@ const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Ref
   refusal: { reason },
 });
 
-/** The group that has a slot. */
-function groupAt(groups: readonly Cluster[], slot: number): Cluster {
-  const group = groups.findLast(({ name }) => firstSlotOf(name) <= slot);
-  if (group === undefined) throw new Error(`no group has the slot ${slot}`);
-  return group;
+/** The shard that has a slot. */
+function shardAt(shards: readonly Cluster[], slot: number): Cluster {
+  const shard = shards.findLast(({ name }) => firstSlotOf(name) <= slot);
+  if (shard === undefined) throw new Error(`no shard has the slot ${slot}`);
+  return shard;
 }
 
 const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>

@@ -1,0 +1,66 @@
+import { shardsMax } from "../core/log/slot.ts";
+import { Problem } from "../protocol/http/problem.ts";
+import type { ResultOf } from "../protocol/transport/answers.ts";
+import type { Query } from "../protocol/transport/requests.ts";
+import type { Backing } from "../routing/subscription-store.ts";
+
+/** Why a shard is skipped, and whether a query has skipped it since the last probe began. */
+interface Silence {
+  readonly problem: Problem;
+  isNeeded: boolean;
+}
+
+/**
+ * Asks the shards of a cluster about their streams. A query waits for a shard without a leader until its deadline, and holds up
+ * the alarm with all subscriptions. So after one such query the shard is skipped, until it answers a probe.
+ */
+export class ShardReader {
+  readonly #backing: Backing;
+  readonly #silences = new Map<number, Silence>();
+  /** The shards that have answered. The first shard has answered when the subscriptions were read. */
+  readonly #heard = new Set([0]);
+
+  constructor(backing: Backing) {
+    this.#backing = backing;
+  }
+
+  /** See `Backing.shards`. */
+  get shards(): readonly number[] {
+    return this.#backing.shards;
+  }
+
+  /** How many shards a look must be ready for. A shard that has not answered yet may name many more. */
+  get shardsAtMost(): number {
+    const { shards } = this;
+    return shards.every((shard) => this.#heard.has(shard)) ? shards.length : shardsMax;
+  }
+
+  /** Returns the problem if a later shard can't answer. Throws the problems of the first shard: nothing works without it. */
+  async ask<Q extends Query>(query: Q, shard: number): Promise<ResultOf<Q> | Problem> {
+    const silence = this.#silences.get(shard);
+    if (silence !== undefined) {
+      silence.isNeeded = true;
+      return silence.problem;
+    }
+    try {
+      const result = await this.#backing.query(query, shard);
+      this.#heard.add(shard);
+      return result;
+    } catch (error) {
+      if (shard === 0 || !(error instanceof Problem)) throw error;
+      if (!this.#silences.has(shard)) void this.#probe(shard, { problem: error, isNeeded: true });
+      return error;
+    }
+  }
+
+  /** Asks a shard until it answers, or until no query needs it. */
+  async #probe(shard: number, silence: Silence): Promise<void> {
+    console.error("the streams of one shard must wait:", silence.problem);
+    this.#silences.set(shard, silence);
+    for (let hasAnswered = false; silence.isNeeded && !hasAnswered; ) {
+      silence.isNeeded = false;
+      hasAnswered = await this.#backing.query({ kind: "ends", names: [] }, shard).then(Boolean, () => false);
+    }
+    this.#silences.delete(shard);
+  }
+}
