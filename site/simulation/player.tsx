@@ -134,7 +134,7 @@ function Controls({ playback }: { readonly playback: Playback }) {
 }
 
 /** How many ms pass in the world in one ms of the visitor. */
-const PACE = 1 / 12;
+const TIME_SCALE = 1 / 12;
 
 /** How much faster time passes while nothing is on its way. */
 const SILENT = 6;
@@ -162,11 +162,11 @@ interface Playback {
   readonly act: (action: Action) => void;
 }
 
-function paceOf({ world, isOver }: Run): number {
+function timeScaleOf({ world, isOver }: Run): number {
   const { flights } = world.network;
-  if (flights.size === 0) return PACE * SILENT;
+  if (flights.size === 0) return TIME_SCALE * SILENT;
   const isWaiting = !isOver && [...flights].every(({ mail }) => isRoutine(mail, world.committed.length));
-  return isWaiting ? PACE * WAITING : PACE;
+  return isWaiting ? TIME_SCALE * WAITING : TIME_SCALE;
 }
 
 function usePlayback(story: Story): Playback {
@@ -185,7 +185,7 @@ function usePlayback(story: Story): Playback {
       // A page in the background gets no frames. It goes on where it was.
       const ms = isStill ? STILL_MS : Math.min(50, now - last);
       last = now;
-      if (film.play(ms * speed * paceOf(film.run))) setPlaying(false);
+      if (film.play(ms * speed * timeScaleOf(film.run))) setPlaying(false);
       redraw(0);
     });
     return () => cancelAnimationFrame(handle);

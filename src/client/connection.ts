@@ -13,8 +13,8 @@ import { backoffMs, pause, within } from "./pause.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
 const attemptMs = 15_000;
-/** The slowest upload that an attempt waits for, bytes per ms. The server allows the same pace for its largest body. */
-const uploadPace = 32;
+/** The slowest upload that an attempt waits for, bytes per ms. The server allows the same rate for its largest body. */
+const uploadRate = 32;
 const retryForMs = 60_000;
 /** The most items in one page of a list. */
 const listedMax = 1_000;
@@ -206,7 +206,7 @@ export class Connection {
     let answer: Answer | null = null;
     let result: { readonly value: T } | Failure;
     try {
-      const patienceMs = attemptMs + waitMs + body.length / uploadPace;
+      const patienceMs = attemptMs + waitMs + body.length / uploadRate;
       answer = await answerTo((ended) => this.send(call, request, ended), patienceMs, signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer, path);

@@ -2,7 +2,7 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { healthOf, lacksMajority, shardsIn } from "../client/wording/health.ts";
-import { type Asked, useAnswer, usePace } from "./hooks.ts";
+import { type Asked, useAnswer, useInterval } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
@@ -50,12 +50,12 @@ export function ClusterWatch({ everyMs, children }: WatchProps) {
   const { value: status, error } = asked;
   const [isOld, setOld] = useState(false);
   const [shard, chooseShard] = useState("0");
-  const paceMs = usePace(everyMs);
+  const intervalMs = useInterval(everyMs);
   useEffect(() => {
     setOld(false);
-    const timer = setTimeout(() => setOld(true), paceMs + lateMs);
+    const timer = setTimeout(() => setOld(true), intervalMs + lateMs);
     return () => clearTimeout(timer);
-  }, [status, paceMs]);
+  }, [status, intervalMs]);
   const isCurrent = status !== undefined && error === undefined && silentSince === null && !isOld;
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));

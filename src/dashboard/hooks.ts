@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { attendedMs, unattendedEveryMs } from "./paces.ts";
+import { attendedMs, unattendedEveryMs } from "./intervals.ts";
 import { useSession } from "./session.ts";
 
 /** The result of `useAnswer` so far. */
@@ -28,14 +28,14 @@ export function useAnswer<T>(
 ): Asked<T> {
   const [answer, setAnswer] = useState<Omit<Asked<T>, "again">>({});
   const [round, setRound] = useState(0);
-  const paceMs = usePace(everyMs);
+  const intervalMs = useInterval(everyMs);
   useEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;
     let timer: ReturnType<typeof setTimeout> | undefined;
     const run = async (): Promise<void> => {
       if (document.hidden) return document.addEventListener("visibilitychange", run, { once: true, signal });
-      let pauseMs = paceMs;
+      let pauseMs = intervalMs;
       try {
         const value = await ask(signal);
         if (!signal.aborted) setAnswer({ value });
@@ -53,7 +53,7 @@ export function useAnswer<T>(
       stop.abort();
       clearTimeout(timer);
     };
-  }, [subject, round, paceMs]);
+  }, [subject, round, intervalMs]);
   return { ...answer, again: () => setRound((before) => before + 1) };
 }
 
@@ -75,7 +75,7 @@ export function useAttention(): boolean {
 }
 
 /** The pause between two requests: `everyMs`, or longer on a page that nobody uses. */
-export function usePace<T extends number | undefined>(everyMs: T): T | number {
+export function useInterval<T extends number | undefined>(everyMs: T): T | number {
   return useSession().isAttended || everyMs === undefined ? everyMs : unattendedEveryMs;
 }
 

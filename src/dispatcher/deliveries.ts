@@ -13,7 +13,7 @@ import {
   isToDeliver,
   looked,
 } from "../protocol/subscriptions/wake-transitions.ts";
-import type { Pace } from "../protocol/transport/pace.ts";
+import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Backing } from "../routing/subscription-store.ts";
 import type { Keyring } from "./keyring.ts";
 import { type ChangedLogs, type KnownSubscription, mergedNews } from "./known.ts";
@@ -44,7 +44,7 @@ export interface WorkParts {
   readonly backing: Backing;
   readonly streams: StreamLookup;
   readonly keys: Keyring;
-  readonly pace: Pace;
+  readonly limiter: RateLimiter;
   readonly around: RegistryParts;
 }
 
@@ -156,7 +156,7 @@ export class Deliveries {
       known.isQueued = false;
       this.#registry.arm(known);
       const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#parts.around.now();
-      if (isDue && this.#parts.pace.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
+      if (isDue && this.#parts.limiter.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
         return;
     }
   }

@@ -3,7 +3,7 @@ import { isInUse } from "../protocol/http/scope.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
-import { tenantShareOf } from "../protocol/transport/pace.ts";
+import { tenantShareOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
 import { backingOf } from "../routing/subscription-store.ts";
 import type { Note } from "./registry.ts";

@@ -2,7 +2,7 @@ import { Problem } from "../protocol/http/problem.ts";
 import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "../protocol/subscriptions/configuration.ts";
 import type { Subscription } from "../protocol/subscriptions/state.ts";
 import { afterQueue, expired, isStopped } from "../protocol/subscriptions/wake-transitions.ts";
-import type { Pace } from "../protocol/transport/pace.ts";
+import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Carried } from "../protocol/transport/requests.ts";
 import type { SubscriptionDelays } from "../protocol/transport/status.ts";
 import type { Store, Stored } from "../routing/subscription-store.ts";
@@ -60,7 +60,7 @@ export type Step = (
 export class Registry {
   readonly #store: Store;
   readonly #around: RegistryParts;
-  readonly #pace: Pace;
+  readonly #limiter: RateLimiter;
   readonly #checked: Checked;
   readonly #known = new Map<string, KnownSubscription>();
   /** Steps of one subscription take turns, because concurrent ones would only conflict. */
@@ -71,9 +71,9 @@ export class Registry {
   #loading: Promise<void> | null = null;
   #isLoaded = false;
 
-  constructor(store: Store, around: RegistryParts, pace: Pace, checked: Checked) {
+  constructor(store: Store, around: RegistryParts, limiter: RateLimiter, checked: Checked) {
     this.#checked = checked;
-    this.#pace = pace;
+    this.#limiter = limiter;
     this.#store = store;
     this.#around = around;
   }
@@ -184,7 +184,7 @@ export class Registry {
     this.#checked.dropWithNews([known]);
     // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
     const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
-    const waitMs = Math.min(pausedMsMax, this.#pace.waitMs(known.tenant));
+    const waitMs = Math.min(pausedMsMax, this.#limiter.waitMs(known.tenant));
     if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
   }
 

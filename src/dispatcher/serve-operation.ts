@@ -28,7 +28,7 @@ import { assertToken, mintToken } from "../protocol/subscriptions/tokens.ts";
 import { currentStreams, subscriptionOf } from "../protocol/subscriptions/view.ts";
 import { isStopped } from "../protocol/subscriptions/wake-transitions.ts";
 import { acked, assertType, begun, claimed, released } from "../protocol/subscriptions/worker-transitions.ts";
-import { costMs } from "../protocol/transport/pace.ts";
+import { costMs } from "../protocol/transport/rate-limiter.ts";
 import type { Store } from "../routing/subscription-store.ts";
 import type { WorkParts } from "./deliveries.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
@@ -126,9 +126,9 @@ export class Operations {
 
   /** Makes all shards report their changes. That comes before the write, so no crash can leave a subscription that misses a shard. */
   #markShards(tenant: string): Promise<void> {
-    const { backing, pace } = this.#parts;
+    const { backing, limiter } = this.#parts;
     const { length } = backing.shards;
-    if (length > 1) pace.charge(tenant, (length - 1) * costMs.request);
+    if (length > 1) limiter.charge(tenant, (length - 1) * costMs.request);
     return this.#store.markShards();
   }
 

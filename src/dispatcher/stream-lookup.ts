@@ -10,7 +10,7 @@ import {
   type StreamEnds,
 } from "../protocol/subscriptions/links.ts";
 import type { Subscription, SubscriptionConfiguration } from "../protocol/subscriptions/state.ts";
-import { costMs, type Pace, resultCostMs } from "../protocol/transport/pace.ts";
+import { costMs, type RateLimiter, resultCostMs } from "../protocol/transport/rate-limiter.ts";
 import type { Names } from "../protocol/transport/requests.ts";
 import { inEach } from "../routing/visit.ts";
 import type { ChangedLogs } from "./known.ts";
@@ -32,12 +32,12 @@ interface Matches {
 /** Looks up the streams of one cluster for its subscriptions, and charges their tenants for it. */
 export class StreamLookup {
   readonly #reader: ShardReader;
-  readonly #pace: Pace;
+  readonly #limiter: RateLimiter;
   readonly #registry: Registry;
 
-  constructor(reader: ShardReader, pace: Pace, registry: Registry) {
+  constructor(reader: ShardReader, limiter: RateLimiter, registry: Registry) {
     this.#reader = reader;
-    this.#pace = pace;
+    this.#limiter = limiter;
     this.#registry = registry;
   }
 
@@ -79,10 +79,10 @@ export class StreamLookup {
     shard: number,
     ends: Map<string, StreamEnds>,
   ): Failed {
-    this.#pace.charge(tenant, names.length * costMs.row);
+    this.#limiter.charge(tenant, names.length * costMs.row);
     for (let at = 0; at < names.length; at += endsMax) {
       // The cost of a step includes only the calls to the first shard.
-      if (shard > 0) this.#pace.charge(tenant, costMs.request);
+      if (shard > 0) this.#limiter.charge(tenant, costMs.request);
       const result = await this.#reader.ask({ kind: "ends", names: names.slice(at, at + endsMax) }, shard);
       if (result instanceof Problem) return result;
       for (const stream of result.ends) ends.set(stream.name, stream);
@@ -106,7 +106,7 @@ export class StreamLookup {
         const query = { kind: "names", prefix, limit: namesMax } as const;
         const result: Names | Problem = await this.#reader.ask({ ...query, after }, shard);
         if (result instanceof Problem) return result;
-        this.#pace.charge(tenant, costMs.request + resultCostMs(result));
+        this.#limiter.charge(tenant, costMs.request + resultCostMs(result));
         paths.push(...result.names.filter((name) => isMatched(configuration, name)));
         if (result.names.length < namesMax) return undefined;
         after = result.names.at(-1) ?? null;

@@ -9,7 +9,7 @@ import {
   responseOf,
 } from "../protocol/subscriptions/operation.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
-import { costMs, Pace } from "../protocol/transport/pace.ts";
+import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backing, Store } from "../routing/subscription-store.ts";
 import { Deliveries, type WorkParts } from "./deliveries.ts";
@@ -61,12 +61,12 @@ export class Subscriptions {
   readonly #deliveries: Deliveries;
   readonly #keys: Keyring;
   /** The tenants' shares of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
-  readonly #pace: Pace;
+  readonly #limiter: RateLimiter;
   /**
    * The tenants' shares of operations. They are separate from the shares of wakes: wakes and acknowledgements need each other, so
    * neither may use up all the time.
    */
-  readonly #operationPace: Pace;
+  readonly #operationLimiter: RateLimiter;
   /** How many operations are under way, by tenant and subscription. */
   readonly #underWay = new Map<string, number>();
   /** Streams that changed before the subscriptions were read. */
@@ -74,24 +74,24 @@ export class Subscriptions {
   /** How many calls of `run` are under way. */
   #runs = 0;
 
-  /** `share`: see `PaceParts`. */
+  /** `share`: see `RateLimiterParts`. */
   constructor(backing: Backing, around: RegistryParts, share: number) {
     const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
-    this.#pace = new Pace(parts);
-    this.#operationPace = new Pace(parts);
+    this.#limiter = new RateLimiter(parts);
+    this.#operationLimiter = new RateLimiter(parts);
     this.#reader = new ShardReader(backing);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
     const store = new Store(backing);
-    this.#registry = new Registry(store, around, this.#pace, this.#checked);
+    this.#registry = new Registry(store, around, this.#limiter, this.#checked);
     this.#changes = new Changes(this.#registry, around);
-    const partsOf = (pace: Pace): WorkParts => {
-      const streams = new StreamLookup(this.#reader, pace, this.#registry);
-      return { backing, streams, keys: this.#keys, pace, around };
+    const partsOf = (limiter: RateLimiter): WorkParts => {
+      const streams = new StreamLookup(this.#reader, limiter, this.#registry);
+      return { backing, streams, keys: this.#keys, limiter, around };
     };
-    this.#operations = new Operations(this.#registry, store, partsOf(this.#operationPace));
-    this.#deliveries = new Deliveries(this.#registry, partsOf(this.#pace));
+    this.#operations = new Operations(this.#registry, store, partsOf(this.#operationLimiter));
+    this.#deliveries = new Deliveries(this.#registry, partsOf(this.#limiter));
   }
 
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
@@ -120,8 +120,8 @@ export class Subscriptions {
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;
     const tenant = operation.payer;
-    const charge = (): void => this.#operationPace.charge(tenant, stepCostMs(known));
-    if (this.#operationPace.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
+    const charge = (): void => this.#operationLimiter.charge(tenant, stepCostMs(known));
+    if (this.#operationLimiter.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
     else charge();
     const line = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
     return this.#bounded(line, () => this.#inOrder(operation, tenant)).catch(refusalReply);
@@ -157,7 +157,7 @@ export class Subscriptions {
         leave();
         reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their share."));
       });
-      const leave = this.#operationPace.wait(tenant, () => {
+      const leave = this.#operationLimiter.wait(tenant, () => {
         stopTimer();
         charge();
         resolve();
@@ -193,8 +193,8 @@ export class Subscriptions {
   #tell(known: KnownSubscription, paths: readonly string[] | null): void {
     const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
     if (own?.length === 0) return;
-    const matched = this.#pace.debtMs(known.tenant) > debtMsMax ? null : own;
-    this.#pace.charge(known.tenant, (matched?.length ?? 0) * costMs.match);
+    const matched = this.#limiter.debtMs(known.tenant) > debtMsMax ? null : own;
+    this.#limiter.charge(known.tenant, (matched?.length ?? 0) * costMs.match);
     known.tell(matched);
   }
 
@@ -225,10 +225,10 @@ export class Subscriptions {
     const takenMax = Math.min(settledMax, Math.floor(shardLooksMax / this.#reader.shardsAtMost));
     for (const known of due.sort((a, b) => a.rank - b.rank)) {
       if (taken.size === takenMax) break;
-      if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#pace.waitMs(known.tenant) > 0)
+      if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#limiter.waitMs(known.tenant) > 0)
         continue;
       // A wake takes two steps: one writes the wake, and one writes the result of its delivery.
-      this.#pace.charge(known.tenant, 2 * stepCostMs(known));
+      this.#limiter.charge(known.tenant, 2 * stepCostMs(known));
       known.rank = now;
       taken.add(known);
     }

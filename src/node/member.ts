@@ -9,7 +9,7 @@ import { mayTrail, type Persist } from "../core/raft/ready.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { lowered, softInvariants } from "../core/soft-invariant.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
-import { costMs, Pace } from "../protocol/transport/pace.ts";
+import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../protocol/transport/requests.ts";
 import type { LoadStatus, MemberMeasures } from "../protocol/transport/status.ts";
 import { Clock } from "../protocol/transport/time.ts";
@@ -130,8 +130,8 @@ export class Member {
     this.#scrubber = new Scrubber(node, options.heartbeatMs);
     const write = (): void => this.#take(null);
     this.#replacer = new Replacer({ ...node, identity: boot.identity, write });
-    const pace = this.#openPace(options);
-    this.replica = new Replica(node, new PartCache(host.archive, pace), pace);
+    const limiter = this.#openLimiter(options);
+    this.replica = new Replica(node, new PartCache(host.archive, limiter), limiter);
     const notes: Notes = JSON.parse(boot.notes ?? "{}");
     this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
     this.#compaction = new Compaction(node, options);
@@ -150,7 +150,7 @@ export class Member {
     this.#parts = {
       ...node,
       replica: this.replica,
-      pace,
+      limiter,
       placement: this.placement,
       counters: this.counters,
       waiting: this.#waiting,
@@ -159,7 +159,7 @@ export class Member {
       splitter: this.splitter,
       growth: this.growth,
       logs: this.#logs,
-      quotas: new Quotas(node, this.#logs, pace, notes),
+      quotas: new Quotas(node, this.#logs, limiter, notes),
       detector: new FailureDetector({ ...node, counters: this.counters, write }, options.pingMs),
       recent: new RecentRequests(),
       writesForReads: options.writesForReads,
@@ -188,7 +188,9 @@ export class Member {
     const { state } = this.raft;
     return {
       ...this.counters.measures(state),
-      tenants: this.#parts.pace.busiest(tenantsMax).map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
+      tenants: this.#parts.limiter
+        .busiest(tenantsMax)
+        .map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
       storageDeadBytes: this.#storage.deadBytes(state.commitIndex),
       storageLimitBytes: this.#storageLimit.mark,
       storageIsFull: this.#storageLimit.isFull,
@@ -261,17 +263,17 @@ export class Member {
 
   /** A request waits for its tenant's turn. A query that this node does not hand on waits later, when it reads. */
   #enterInTurn(request: Request, ticket: Ticket, input: (waitedMs: number) => void): void {
-    const { pace } = this.#parts;
+    const { limiter } = this.#parts;
     const { tenant = "" } = request;
     const leads = this.raft.state.role.name === "leader";
     const enter = (waitedMs: number): void => {
-      if (!ticket.isAnswered) pace.charge(tenant, leads ? requestCostMs(request) : costMs.request);
+      if (!ticket.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
       this.#enter(() => input(waitedMs));
     };
     const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
     // A node that lets a question for the leader wait would seem to hang.
     if (isOwnQuery || request.kind === "leader") this.#enter(() => input(0));
-    else if (!pace.mustWait(tenant)) enter(0);
+    else if (!limiter.mustWait(tenant)) enter(0);
     else {
       const since = this.now();
       awaitTurn(this.#parts, tenant, ticket, () => enter(this.now() - since));
@@ -295,8 +297,8 @@ export class Member {
     this.#runCycle();
   }
 
-  #openPace({ tenantShare: share }: NodeOptions): Pace {
-    return new Pace({
+  #openLimiter({ tenantShare: share }: NodeOptions): RateLimiter {
+    return new RateLimiter({
       share,
       now: () => this.#host.now(),
       after: (ms, run) => this.#host.after(ms, run),

@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { afterEach, expect, it, vi } from "vitest";
-import { Pace } from "../../src/protocol/transport/pace.ts";
+import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import { withDispatchers } from "./dispatchers.ts";
 
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "a secret of a good length, for tests" };
@@ -24,14 +24,14 @@ async function claimed(creator: string) {
   );
   await send("PUT", "a/events/1", [1], "admin");
   const { json } = await send("POST", `${SUBSCRIPTION}/claim`, { worker: "w" }, tenantToken);
-  const charge = vi.spyOn(Pace.prototype, "charge");
+  const charge = vi.spyOn(RateLimiter.prototype, "charge");
   /** The status of a request, and the accounts that it is charged to beside the owner's. The Worker and the dispatcher each have their own. */
   const paid = async (action: string, body: unknown, token: string) => {
     charge.mockClear();
     const { status } = await send("POST", `${SUBSCRIPTION}/${action}`, body, token);
     const { calls, contexts } = charge.mock;
-    const accounts = [...new Set(contexts)].flatMap((pace) => [
-      ...new Set(calls.filter((_, at) => contexts[at] === pace).map(([tenant]) => tenant)),
+    const accounts = [...new Set(contexts)].flatMap((limiter) => [
+      ...new Set(calls.filter((_, at) => contexts[at] === limiter).map(([tenant]) => tenant)),
     ]);
     return [status, ...accounts.filter((tenant) => tenant !== "")];
   };

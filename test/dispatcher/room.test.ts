@@ -8,7 +8,7 @@ import {
   subscriptionInput,
 } from "../../src/protocol/subscriptions/configuration.ts";
 import { subscriptionOf as shownOf } from "../../src/protocol/subscriptions/view.ts";
-import { Pace } from "../../src/protocol/transport/pace.ts";
+import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import { appendTo } from "../node/storage/fixture.ts";
 import { MemoryBacking } from "./memory-backing.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
@@ -208,7 +208,7 @@ describe("the room of a tenant's subscriptions", () => {
 
   it("holds fewer streams if their names are long, also if all come at once", async () => {
     // The stage's clock stands still, so a tenant that has used its share would never get more.
-    vi.spyOn(Pace.prototype, "mustWait").mockReturnValue(false);
+    vi.spyOn(RateLimiter.prototype, "mustWait").mockReturnValue(false);
     const { command } = MemoryBacking.prototype;
     const { promise: allDecided, resolve } = Promise.withResolvers<void>();
     let left = 7;

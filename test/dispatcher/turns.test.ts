@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { Turns } from "../../src/dispatcher/registry.ts";
 import type { Operation } from "../../src/protocol/subscriptions/operation.ts";
-import { Pace } from "../../src/protocol/transport/pace.ts";
+import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import { Stage } from "./stage.ts";
 
 const pullOf = (id: string) => ({ type: "pull-wake", pattern: `${id}/*`, wake_stream: `wake/${id}` });
@@ -53,7 +53,7 @@ describe("operations that wait for one subscription", () => {
 
   it("of one tenant do not lock out the owner", async () => {
     // The stage's clock stands still, so a tenant that has used its share would never get more.
-    vi.spyOn(Pace.prototype, "mustWait").mockReturnValue(false);
+    vi.spyOn(RateLimiter.prototype, "mustWait").mockReturnValue(false);
     const endTurn = await takeTurn();
     const flood = Promise.allSettled(Array.from({ length: 101 }, () => stage.operate(link, "a")));
     const deletion = stage.operate({ kind: "delete", id: "a" }, "");

@@ -2,7 +2,7 @@ import { expect, it, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { costMs } from "../../src/protocol/transport/pace.ts";
+import { costMs } from "../../src/protocol/transport/rate-limiter.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
@@ -91,7 +91,7 @@ it("a reader that has paid for a part gets it at once, before other parts can ta
   tails.join(listener);
   tails.settled();
   const reads = Array.from({ length: 10 }, () => read("a"));
-  node.node.replica?.pace.charge("a", 1_000);
+  node.node.replica?.limiter.charge("a", 1_000);
   bucket.settle();
   expect([listener.seqs, reads.flat().length]).toEqual([[0], 3]);
 });

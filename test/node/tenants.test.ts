@@ -15,7 +15,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
 import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
-import { Pace } from "../../src/protocol/transport/pace.ts";
+import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
@@ -207,10 +207,10 @@ describe("the time of a node", () => {
     const many = Array.from({ length: 200 }, () =>
       Object.assign(new Listener(node.lastIndex), { tenant: "a" }),
     );
-    node.node.replica?.pace.charge("a", 1_000);
+    node.node.replica?.limiter.charge("a", 1_000);
     for (const listener of many) tails.join(listener);
     tails.settled();
-    using asked = vi.spyOn(Pace.prototype, "mustWait");
+    using asked = vi.spyOn(RateLimiter.prototype, "mustWait");
     node.send(appendTo("a"));
     tails.settled();
     expect(asked.mock.calls.filter(([tenant]) => tenant === "a")).toEqual([]);

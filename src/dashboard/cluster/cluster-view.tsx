@@ -2,12 +2,12 @@ import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
 import { nodeMs, ShardChoice, useClusterNow, Verdict } from "../cluster-now.tsx";
 import { type Asked, historyHook, type Look, useAnswer } from "../hooks.ts";
-import { watchMs } from "../paces.ts";
+import { watchMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
 import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx";
 import { changesBetween, withElections } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
-import { Members, withPaces } from "./members.tsx";
+import { Members, withRates } from "./members.tsx";
 import { SplitProgress, SplitShard } from "./splits.tsx";
 import { WorldMap } from "./world-map.tsx";
 
@@ -20,7 +20,7 @@ interface Change {
 const changesMax = 50;
 const useChanges = historyHook(withChanges);
 const useElections = historyHook(withElections);
-const usePaces = historyHook(withPaces);
+const useRates = historyHook(withRates);
 
 /** The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of the chosen shard. */
 export function ClusterView() {
@@ -29,7 +29,7 @@ export function ClusterView() {
   const { value: status } = chosen;
   const changes = useChanges(status, shard);
   const elections = useElections(status, shard);
-  const paces = usePaces(status, shard);
+  const rates = useRates(status, shard);
   const actions = status && (
     <>
       <AddMember status={status} />
@@ -65,7 +65,7 @@ export function ClusterView() {
             <WorldMap status={status} />
             <Changes changes={changes} status={status} />
           </div>
-          <Members status={status} paces={paces} />
+          <Members status={status} rates={rates} />
         </>
       )}
     </>

@@ -8,16 +8,16 @@ import { MemberActions } from "./member-actions.tsx";
 
 interface MembersProps {
   readonly status: ClusterStatus;
-  readonly paces: readonly Paces[];
+  readonly rates: readonly Rates[];
 }
 
 /** The table of the nodes. */
-export function Members({ status, paces }: MembersProps) {
-  const paceMax = Math.max(1, ...paces.flatMap((pace) => [...pace.values()]));
-  const paceOf = ({ id }: ClusterMember) => (
+export function Members({ status, rates }: MembersProps) {
+  const rateMax = Math.max(1, ...rates.flatMap((rate) => [...rate.values()]));
+  const rateOf = ({ id }: ClusterMember) => (
     <>
-      <Sparkline values={paces.map((pace) => pace.get(id) ?? null)} max={paceMax} />{" "}
-      <span class="pace">{paces.at(-1)?.get(id)?.toFixed()}</span>
+      <Sparkline values={rates.map((rate) => rate.get(id) ?? null)} max={rateMax} />{" "}
+      <span class="rate">{rates.at(-1)?.get(id)?.toFixed()}</span>
     </>
   );
   const columns: readonly Column<ClusterMember>[] = [
@@ -27,7 +27,7 @@ export function Members({ status, paces }: MembersProps) {
     { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
     { title: "Round trip", class: "number", cell: roundTripOf },
     { title: "Behind", class: "number", cell: lagOf, unit: () => "behind" },
-    { title: "Entries a second", class: "number minor", cell: paceOf },
+    { title: "Entries a second", class: "number minor", cell: rateOf },
     { title: "Storage", class: "number", cell: storageOf },
     { class: "acts", cell: (member) => <MemberActions member={member} status={status} /> },
   ];
@@ -80,17 +80,17 @@ export function stateOf(member: ClusterMember): MemberState {
 }
 
 /** Entries a second that each node wrote, by id, at one time. A node that did not answer is left out. */
-type Paces = ReadonlyMap<number, number>;
+type Rates = ReadonlyMap<number, number>;
 
 /** How many samples are kept: about two minutes. */
-const pacesMax = 120;
+const ratesMax = 120;
 
 /** Adds how fast each node wrote between two polls. */
-export function withPaces(
-  paces: readonly Paces[],
+export function withRates(
+  rates: readonly Rates[],
   before: Look<ClusterStatus>,
   now: Look<ClusterStatus>,
-): readonly Paces[] {
+): readonly Rates[] {
   const seconds = (now.at - before.at) / 1_000;
   const earlier = new Map(before.value.members.map(({ id, lastIndex }) => [id, lastIndex]));
   const known = now.value.members.flatMap(({ id, lastIndex: to }): [number, number][] => {
@@ -98,7 +98,7 @@ export function withPaces(
     // An election may remove entries.
     return from === undefined || to === undefined ? [] : [[id, Math.max(0, to - from) / seconds]];
   });
-  return [...paces, new Map(known)].slice(-pacesMax);
+  return [...rates, new Map(known)].slice(-ratesMax);
 }
 
 interface SparklineProps {

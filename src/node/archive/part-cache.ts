@@ -2,7 +2,7 @@ import { decodePart, isIntactPart } from "../../core/log/entry-codec.ts";
 import type { VolumePart } from "../../core/log/types.ts";
 import type { Entry } from "../../core/raft/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
-import { costMs, type Pace } from "../../protocol/transport/pace.ts";
+import { costMs, type RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** A part of a volume, and where it is. */
@@ -39,7 +39,7 @@ const fetchesMax = 4;
 /** The most recently read parts of volumes. All readers of a node share them. */
 export class PartCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
-  readonly #pace: Pace | null;
+  readonly #limiter: RateLimiter | null;
   /** The cached parts. The most recently used one is last. */
   readonly #parts = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
   #bytes = 0;
@@ -48,9 +48,9 @@ export class PartCache {
   readonly #waiting = new Map<string, Fetch[]>();
   #isStarting = false;
 
-  /** `store`: null if there is no archive, so that nothing can be fetched. `pace` is charged for what is fetched. */
-  constructor(store: Pick<ObjectStore, "get"> | null, pace: Pace | null = null) {
-    this.#pace = pace;
+  /** `store`: null if there is no archive, so that nothing can be fetched. `limiter` is charged for what is fetched. */
+  constructor(store: Pick<ObjectStore, "get"> | null, limiter: RateLimiter | null = null) {
+    this.#limiter = limiter;
     this.#store = store;
   }
 
@@ -114,7 +114,7 @@ export class PartCache {
       return;
     }
     const { name, offset, part } = place;
-    this.#pace?.charge(tenant, costMs.request + part.length * costMs.byteSent);
+    this.#limiter?.charge(tenant, costMs.request + part.length * costMs.byteSent);
     this.#store.get(name, offset, part.length, (bytes) => {
       const isIntact = bytes !== null && isIntactPart(bytes, part);
       if (bytes !== null && !isIntact) console.error(`volume ${name} is damaged at byte ${offset}`);

@@ -3,7 +3,7 @@ import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
 import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
-import { costMs, type Pace, resultCostMs } from "../../protocol/transport/pace.ts";
+import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { PartsMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
@@ -57,7 +57,7 @@ export class FanOut {
   /** Subscribers that may have something to get, in the order in which they are served. */
   readonly #due = new Set<Subscriber>();
   /** Due subscribers of the tenants that have used their share of the node's time. Each set waits for one turn. */
-  readonly #paced = new Map<string, Set<Subscriber>>();
+  readonly #throttled = new Map<string, Set<Subscriber>>();
   /** Subscribers that wait for a later index than this node has. */
   readonly #ahead = new Set<Subscriber>();
   /** Subscribers that wait for the archive. */
@@ -87,7 +87,7 @@ export class FanOut {
     const { log } = subscriber.position;
     const others = this.#byLog.get(log) ?? new Set();
     this.#byLog.set(log, others.add(subscriber));
-    this.#paced.get(subscriber.tenant)?.delete(subscriber);
+    this.#throttled.get(subscriber.tenant)?.delete(subscriber);
     this.#due.delete(subscriber);
     this.#due.add(subscriber);
   }
@@ -98,7 +98,7 @@ export class FanOut {
     others?.delete(subscriber);
     if (others?.size === 0) this.#byLog.delete(log);
     this.#due.delete(subscriber);
-    this.#paced.get(subscriber.tenant)?.delete(subscriber);
+    this.#throttled.get(subscriber.tenant)?.delete(subscriber);
     this.#ahead.delete(subscriber);
     this.#fetching.delete(subscriber);
   }
@@ -128,7 +128,7 @@ export class FanOut {
       // A subscriber that waits for its tenant's turn gets the news in that turn. Moving it again would be work that no tenant
       // pays for.
       for (const subscriber of this.#byLog.get(log) ?? [])
-        if (this.#paced.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
+        if (this.#throttled.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
     }
     for (const subscriber of this.#ahead) this.#due.add(subscriber);
     this.#ahead.clear();
@@ -154,16 +154,16 @@ export class FanOut {
     if (index !== this.#pagesIndex || this.#pages.size > placesMax) this.#pages.clear();
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
-    const { pace } = replica;
+    const { limiter } = replica;
     const hasTurn = due !== this.#due;
     for (const subscriber of due) {
       if (sent.pages >= roundPages || sent.bytes >= this.#options.roundBytes) break;
       if (hasTurn && sent.costMs >= turnMs) break;
       due.delete(subscriber);
-      if (hasTurn || !pace.mustWait(subscriber.tenant)) this.#serve(subscriber, replica, index, sent);
-      else this.#pacedOf(subscriber.tenant, pace).add(subscriber);
+      if (hasTurn || !limiter.mustWait(subscriber.tenant)) this.#serve(subscriber, replica, index, sent);
+      else this.#throttledOf(subscriber.tenant, limiter).add(subscriber);
     }
-    const isDone = due.size === 0 && (hasTurn || this.#paced.size === 0);
+    const isDone = due.size === 0 && (hasTurn || this.#throttled.size === 0);
     if (isDone || sent.bytes > keptBytesMax) this.#pages.clear();
     return sent.pages;
   }
@@ -177,28 +177,28 @@ export class FanOut {
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
-    replica.pace.charge(subscriber.tenant, ms);
+    replica.limiter.charge(subscriber.tenant, ms);
   }
 
   /**
    * The subscribers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
    */
-  #pacedOf(tenant: string, pace: Pace): Set<Subscriber> {
-    const known = this.#paced.get(tenant);
+  #throttledOf(tenant: string, limiter: RateLimiter): Set<Subscriber> {
+    const known = this.#throttled.get(tenant);
     if (known !== undefined) return known;
-    const paced = new Set<Subscriber>();
+    const throttled = new Set<Subscriber>();
     const turn = (): void => {
       const replica = this.#replica();
       const index = replica?.readableIndex ?? null;
-      if (replica !== null && index !== null) this.#round(paced, replica, index);
-      else for (const subscriber of paced) this.join(subscriber);
-      if (paced.size > 0) pace.wait(tenant, turn);
-      else this.#paced.delete(tenant);
+      if (replica !== null && index !== null) this.#round(throttled, replica, index);
+      else for (const subscriber of throttled) this.join(subscriber);
+      if (throttled.size > 0) limiter.wait(tenant, turn);
+      else this.#throttled.delete(tenant);
       this.#goOn();
     };
-    pace.wait(tenant, turn);
-    this.#paced.set(tenant, paced);
-    return paced;
+    limiter.wait(tenant, turn);
+    this.#throttled.set(tenant, throttled);
+    return throttled;
   }
 
   /** Pauses. The timer rings late if the runtime is still busy with the last round, or with other events. */
@@ -240,7 +240,7 @@ export class FanOut {
     const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
     const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
     if (page instanceof PartsMissing) return page;
-    if (page !== null) replica.pace.charge(tenant, resultCostMs(page));
+    if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
     this.#pages.set(place, page);
     return page;
   }
@@ -256,7 +256,7 @@ export class FanOut {
         if (!this.#fetching.delete(subscriber)) return;
         const index = replica.readableIndex;
         if (!isThere) this.#end(subscriber, { kind: "unreadable" });
-        else if (hasPaid && index !== null && replica.pace.mustWait(subscriber.tenant))
+        else if (hasPaid && index !== null && replica.limiter.mustWait(subscriber.tenant))
           this.#round(new Set([subscriber]), replica, index);
         else this.#due.add(subscriber);
         if (!this.#isWaiting) this.#wait(0);

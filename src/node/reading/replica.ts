@@ -4,7 +4,7 @@ import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
-import type { Pace } from "../../protocol/transport/pace.ts";
+import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { PartCache, PartsReader } from "../archive/part-cache.ts";
 import { type PartsMissing, Reading } from "../archive/reading.ts";
@@ -20,7 +20,7 @@ const rememberedMax = 100;
 /** Serves reads at once, from the node's own rows. */
 export class Replica {
   /** Shares the node's time between its readers. */
-  readonly pace: Pace;
+  readonly limiter: RateLimiter;
   /** How many subscribers a log has here. The node's `FanOut` sets this, if there is one. */
   subscribersOf: (log: LogId) => number = () => 0;
   readonly #raft: Raft;
@@ -29,8 +29,8 @@ export class Replica {
   readonly #cache: PartCache;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, pace: Pace) {
-    this.pace = pace;
+  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, limiter: RateLimiter) {
+    this.limiter = limiter;
     this.#raft = raft;
     this.#storage = storage;
     this.#splits = splits;

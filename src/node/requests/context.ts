@@ -2,7 +2,7 @@ import type { Quota } from "../../core/log/documents.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";
-import type { Pace } from "../../protocol/transport/pace.ts";
+import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type {
   Answer,
   Failure,
@@ -59,7 +59,7 @@ export interface Caller {
 export interface MemberParts extends NodeParts {
   readonly replica: Replica;
   readonly storageLimit: StorageLimit;
-  readonly pace: Pace;
+  readonly limiter: RateLimiter;
   readonly quotas: Quotas;
   readonly waiting: Waiting;
   readonly placement: Placement;
@@ -97,7 +97,7 @@ export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, wo
     ticket.ifLate = ifLate;
     work();
   };
-  const leave = parts.pace.wait(tenant, run);
+  const leave = parts.limiter.wait(tenant, run);
   ticket.ifLate = () => {
     // A long poll whose time runs out keeps its usual answer: the empty page.
     const late = ifLate();

@@ -1,7 +1,7 @@
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import { costMs, Shares } from "../../protocol/transport/pace.ts";
+import { costMs, Shares } from "../../protocol/transport/rate-limiter.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
 /** The size of a waiting command without its records, bytes. */

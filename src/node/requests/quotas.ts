@@ -22,7 +22,7 @@ import { type Command, type LogEntry, type LogId, toSeq } from "../../core/log/t
 import { firstNeeded, type LogView } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
-import { type Pace, resultCostMs } from "../../protocol/transport/pace.ts";
+import { type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../protocol/transport/requests.ts";
 import type { NodeParts } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
@@ -60,7 +60,7 @@ export class Quotas {
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
   readonly #splits: Splits;
-  readonly #pace: Pace;
+  readonly #limiter: RateLimiter;
   #term: Term;
   /** The stored quotas, by tenant. */
   readonly #stored = new Map<string, readonly Quota[]>();
@@ -69,12 +69,12 @@ export class Quotas {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor({ raft, storage, splits }: NodeParts, view: LogView, pace: Pace, notes: Notes) {
+  constructor({ raft, storage, splits }: NodeParts, view: LogView, limiter: RateLimiter, notes: Notes) {
     this.#splits = splits;
     this.#view = view;
     this.#raft = raft;
     this.#storage = storage;
-    this.#pace = pace;
+    this.#limiter = limiter;
     this.#term = raft.state.currentTerm;
     this.#counts = new Map(notes.counts);
   }
@@ -185,7 +185,7 @@ export class Quotas {
       lastIndex,
       this.#splits.slotsAt(lastIndex),
     );
-    this.#pace.charge(tenant, resultCostMs(part));
+    this.#limiter.charge(tenant, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
     return part.next === null && !isInDoubt(count);

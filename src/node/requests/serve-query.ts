@@ -1,7 +1,7 @@
 import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
-import { costMs, resultCostMs } from "../../protocol/transport/pace.ts";
+import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../protocol/transport/requests.ts";
 import { PartsMissing } from "../archive/reading.ts";
 import {
@@ -79,13 +79,13 @@ function answerQuery(
     ticket.atEnd(
       parts.waiting.commits.add({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),
     );
-  else if (hasTurn || !parts.pace.mustWait(tenant)) answerNow(parts, request, ticket);
+  else if (hasTurn || !parts.limiter.mustWait(tenant)) answerNow(parts, request, ticket);
   else awaitTurn(parts, tenant, ticket, () => answerQuery(parts, request, index, ticket, true));
 }
 
 function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
   const { query, tenant = "" } = request;
-  parts.pace.charge(tenant, costMs.request);
+  parts.limiter.charge(tenant, costMs.request);
   const index = parts.raft.state.commitIndex;
   // The shard is checked as of the same index as the rows: a split may have come while the read waited.
   if (parts.splits.hasMoved(request, index)) {
@@ -101,7 +101,7 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
     ticket.answer(failure(parts, "unreadable"));
     return;
   }
-  parts.pace.charge(tenant, resultCostMs(result));
+  parts.limiter.charge(tenant, resultCostMs(result));
   const marked =
     result.kind === "page" && isCrowded(parts, result) ? { ...result, isCrowded: true as const } : result;
   const answer: Answer = { kind: "result", result: marked, index };

@@ -26,7 +26,7 @@ import {
   type SocketTerms,
   sessionLimits,
 } from "../../protocol/sessions/protocol.ts";
-import { costMs, type Shares } from "../../protocol/transport/pace.ts";
+import { costMs, type Shares } from "../../protocol/transport/rate-limiter.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
@@ -52,7 +52,7 @@ export interface SessionNode extends ShardNode {
   /** Bounds the characters of the appends that all of its sessions have under way. */
   readonly room: Shares;
   readonly unread: UnreadRoom;
-  /** As `Pace.charge`. */
+  /** As `RateLimiter.charge`. */
   charge(tenant: string, ms: number): void;
   /** Writes a line to the Worker's log. */
   log(line: object): void;

@@ -10,7 +10,7 @@ import {
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../protocol/transport/answers.ts";
-import { costMs, Shares } from "../../protocol/transport/pace.ts";
+import { costMs, Shares } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
@@ -138,14 +138,14 @@ export class Sockets implements SocketFace, SessionNode {
 
   /** Charges work that can't wait for its turn. False: the tenant is too far beyond its share, and the work must not be done. */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
-    const pace = this.#parts.node.replica?.pace;
-    if (pace !== undefined && pace.debtMs(tenant) > debtMs) return false;
+    const limiter = this.#parts.node.replica?.limiter;
+    if (limiter !== undefined && limiter.debtMs(tenant) > debtMs) return false;
     this.charge(tenant, ms);
     return true;
   }
 
   charge(tenant: string, ms: number): void {
-    this.#parts.node.replica?.pace.charge(tenant, ms);
+    this.#parts.node.replica?.limiter.charge(tenant, ms);
   }
 
   get bells(): number {

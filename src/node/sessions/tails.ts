@@ -3,7 +3,7 @@ import { Problem } from "../../protocol/http/problem.ts";
 import { caughtUpAfter, type TailFormat } from "../../protocol/sessions/messages.ts";
 import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
 import { type SavedTail, sessionLimits } from "../../protocol/sessions/protocol.ts";
-import type { Shares } from "../../protocol/transport/pace.ts";
+import type { Shares } from "../../protocol/transport/rate-limiter.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import type { Subscriber } from "../reading/replica.ts";

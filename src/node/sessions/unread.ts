@@ -1,5 +1,5 @@
 import { lowered } from "../../core/soft-invariant.ts";
-import { Shares } from "../../protocol/transport/pace.ts";
+import { Shares } from "../../protocol/transport/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { shardsMax } from "../../core/log/slot.ts";
 import type { ArchiveRule } from "../../core/log/types.ts";
 import type { Options } from "../../core/raft/types.ts";
-import { TENANT_SHARE, tenantShareOf } from "../transport/pace.ts";
+import { TENANT_SHARE, tenantShareOf } from "../transport/rate-limiter.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
@@ -50,7 +50,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly requestsMax: number;
   /** The most reads among these requests. */
   readonly readersMax: number;
-  /** The part of a node's time that a tenant gets while other tenants use the node too: see `Pace`. */
+  /** The part of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`. */
   readonly tenantShare: number;
   /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
   readonly tailEntries: number;

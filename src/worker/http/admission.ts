@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { costMs, Pace, tenantShareOf } from "../../protocol/transport/pace.ts";
+import { costMs, RateLimiter, tenantShareOf } from "../../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/visit.ts";
 import { addressOf, STRANGERS } from "../auth/strangers.ts";
@@ -20,8 +20,8 @@ const refusalMs = 1_000;
 const addressShare = 0.25;
 
 interface RateLimiters {
-  readonly tenants: Pace;
-  readonly addresses: Pace;
+  readonly tenants: RateLimiter;
+  readonly addresses: RateLimiter;
 }
 
 /**
@@ -71,14 +71,14 @@ export class Admission {
     const share = tenantShareOf(env);
     const clock = { now: () => this.#api.world.now(), after: byTimer };
     return {
-      tenants: new Pace({ ...clock, share, seesAll: () => true }),
+      tenants: new RateLimiter({ ...clock, share, seesAll: () => true }),
       // Even an address that is alone must leave time for the next one.
-      addresses: new Pace({ ...clock, share: share * addressShare, seesAll: () => false }),
+      addresses: new RateLimiter({ ...clock, share: share * addressShare, seesAll: () => false }),
     };
   }
 
   /** Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up. */
-  async #enter(c: Context<AppEnv>, limiter: Pace, account: string): Promise<void> {
+  async #enter(c: Context<AppEnv>, limiter: RateLimiter, account: string): Promise<void> {
     const { world } = this.#api;
     const waitMs = limiter.waitMs(account);
     if (waitMs > waitMsMax) await this.#refuse();

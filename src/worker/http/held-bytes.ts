@@ -1,5 +1,5 @@
 import { viewOf } from "../../core/log/bytes.ts";
-import { Shares } from "../../protocol/transport/pace.ts";
+import { Shares } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/visit.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { attendedMs, unattendedEveryMs } from "../../../src/dashboard/paces.ts";
+import { attendedMs, unattendedEveryMs } from "../../../src/dashboard/intervals.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
 

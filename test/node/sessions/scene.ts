@@ -8,7 +8,7 @@ import { everything } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
 import { readerOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import { Shares } from "../../../src/protocol/transport/pace.ts";
+import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
 
@@ -100,7 +100,7 @@ export class Place implements SessionNode {
   readonly now = (): number => this.leader.host.now();
 
   charge(tenant: string, ms: number): void {
-    this.leader.node.replica?.pace.charge(tenant, ms);
+    this.leader.node.replica?.limiter.charge(tenant, ms);
   }
 
   log(line: object): void {

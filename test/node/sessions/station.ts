@@ -4,7 +4,7 @@ import { Unread } from "../../../src/node/sessions/unread.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import { Shares } from "../../../src/protocol/transport/pace.ts";
+import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import type { Fleet } from "../fleet.ts";
 import { type FakeBuffer, FakeWire, settled } from "./scene.ts";

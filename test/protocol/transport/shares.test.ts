@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Shares } from "../../../src/protocol/transport/pace.ts";
+import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
 
 /** Takes places, one by one, until there is no room. */
 function fill(shares: Shares, tenant: string): number {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { attendedMs, unattendedEveryMs, watchMs } from "../../../src/dashboard/paces.ts";
+import { attendedMs, unattendedEveryMs, watchMs } from "../../../src/dashboard/intervals.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
 import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";

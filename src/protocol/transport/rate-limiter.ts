@@ -54,8 +54,8 @@ interface Account {
   stopTimer: () => void;
 }
 
-/** What a `Pace` needs from its object. */
-export interface PaceParts {
+/** What a `RateLimiter` needs from its object. */
+export interface RateLimiterParts {
   /** The part of the object's time that one tenant gets while others use the object too: above 0, at most 1. */
   readonly share: number;
   /** Ms since the epoch. */
@@ -71,8 +71,8 @@ export interface PaceParts {
  *
  * The tenant `""` owns the whole cluster, and never waits.
  */
-export class Pace {
-  readonly #parts: PaceParts;
+export class RateLimiter {
+  readonly #parts: RateLimiterParts;
   readonly #clock: Clock;
   readonly #accounts = new Map<string, Account>();
   #lastTenant = "";
@@ -80,7 +80,7 @@ export class Pace {
   /** Until this time, more than one tenant is present. */
   #sharedUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: PaceParts) {
+  constructor(parts: RateLimiterParts) {
     this.#parts = parts;
     this.#clock = new Clock(() => parts.now());
   }
