@@ -209,7 +209,7 @@ export interface Tenant {
     readonly workMs: number;
     /** Its requests under way. */
     readonly requests: number;
-    /** Its work that waits because the tenant has used up its share of a node's time. */
+    /** Its work that waits because the tenant has used up its quota of a node's time. */
     readonly waiting: number;
     /** Its WebSockets and event streams. */
     readonly sockets: number;

@@ -39,7 +39,7 @@ const callsPerHostMax = 4;
 /** The most calls of one tenant: half of all connections. */
 const callsPerTenantMax = 3;
 
-/** What deliveries and operations work with. Each of the two has its own shares, and charges its lookups to them. */
+/** What deliveries and operations work with. Each of the two has its own quotas, and charges its lookups to them. */
 export interface WorkParts {
   readonly backing: Backing;
   readonly streams: StreamLookup;

@@ -3,7 +3,7 @@ import { isInUse } from "../protocol/http/scope.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
-import { tenantShareOf } from "../protocol/transport/rate-limiter.ts";
+import { tenantQuotaOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
 import { backingOf } from "../routing/subscription-store.ts";
 import type { Note } from "./registry.ts";
@@ -89,7 +89,7 @@ export class TimberlineDispatcher extends DurableObject<Env> {
     const note = (name: Note, text: string): void => kv.put(name, text);
     const noted = (name: Note): string | null => kv.get<string>(name) ?? null;
     const around = { now, random, arm, note, noted };
-    this.#subscriptions = new Subscriptions(backingOf(api, begin), around, tenantShareOf(this.env));
+    this.#subscriptions = new Subscriptions(backingOf(api, begin), around, tenantQuotaOf(this.env));
     return this.#subscriptions;
   }
 

@@ -15,7 +15,7 @@ const attemptsMax = 10;
 const safetyMs = 60_000;
 
 /**
- * The longest pause for a tenant's share, ms. In a longer pause without events, the object would lose its memory, and begin the
+ * The longest pause for a tenant's quota, ms. In a longer pause without events, the object would lose its memory, and begin the
  * same work again.
  */
 const pausedMsMax = 2_000;
@@ -179,7 +179,7 @@ export class Registry {
     if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
   }
 
-  /** Makes sure that due work of this subscription is done, once its tenant's share allows it. */
+  /** Makes sure that due work of this subscription is done, once its tenant's quota allows it. */
   arm(known: KnownSubscription): void {
     this.#checked.dropWithNews([known]);
     // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.

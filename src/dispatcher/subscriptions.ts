@@ -29,7 +29,7 @@ const settledMax = 32;
 /** The most that the number of these subscriptions times the number of shards may be. A look may call each shard five times. */
 const shardLooksMax = 128;
 
-/** How far a tenant may be beyond its share, ms. A tenant with a larger debt does not get its changed paths matched. */
+/** How far a tenant may be beyond its quota, ms. A tenant with a larger debt does not get its changed paths matched. */
 const debtMsMax = 100;
 
 /** How many changed streams are remembered until the subscriptions are read. */
@@ -60,10 +60,10 @@ export class Subscriptions {
   readonly #operations: Operations;
   readonly #deliveries: Deliveries;
   readonly #keys: Keyring;
-  /** The tenants' shares of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
+  /** The tenants' quotas of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
   readonly #limiter: RateLimiter;
   /**
-   * The tenants' shares of operations. They are separate from the shares of wakes: wakes and acknowledgements need each other, so
+   * The tenants' quotas of operations. They are separate from the quotas of wakes: wakes and acknowledgements need each other, so
    * neither may use up all the time.
    */
   readonly #operationLimiter: RateLimiter;
@@ -74,9 +74,9 @@ export class Subscriptions {
   /** How many calls of `run` are under way. */
   #runs = 0;
 
-  /** `share`: see `RateLimiterParts`. */
-  constructor(backing: Backing, around: RegistryParts, share: number) {
-    const parts = { share, now: () => around.now(), after: byTimer, seesAll: () => false };
+  /** `quota`: see `RateLimiterParts`. */
+  constructor(backing: Backing, around: RegistryParts, quota: number) {
+    const parts = { quota, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#limiter = new RateLimiter(parts);
     this.#operationLimiter = new RateLimiter(parts);
     this.#reader = new ShardReader(backing);
@@ -155,7 +155,7 @@ export class Subscriptions {
     return new Promise((resolve, reject) => {
       const stopTimer = byTimer(turnMsMax, () => {
         leave();
-        reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their share."));
+        reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their quota."));
       });
       const leave = this.#operationLimiter.wait(tenant, () => {
         stopTimer();
@@ -187,7 +187,7 @@ export class Subscriptions {
   }
 
   /**
-   * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its share:
+   * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its quota:
    * all streams of the subscription are checked instead, in the tenant's turn.
    */
   #tell(known: KnownSubscription, paths: readonly string[] | null): void {

@@ -297,9 +297,9 @@ export class Member {
     this.#runCycle();
   }
 
-  #openLimiter({ tenantShare: share }: NodeOptions): RateLimiter {
+  #openLimiter({ tenantQuota: quota }: NodeOptions): RateLimiter {
     return new RateLimiter({
-      share,
+      quota,
       now: () => this.#host.now(),
       after: (ms, run) => this.#host.after(ms, run),
       seesAll: () => this.raft.state.role.name === "leader",

@@ -164,7 +164,7 @@ export interface Backing {
   /** The shards that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
   readonly shards: readonly number[];
   /**
-   * Sends a command to the shard of its log; for a system log, to `shard`. `carried` names the tenant whose share and limits apply
+   * Sends a command to the shard of its log; for a system log, to `shard`. `carried` names the tenant whose quota and limits apply
    * to the command. Throws the problems of `Router`.
    */
   command<C extends Command>(command: C, carried?: Carried, shard?: number): Promise<OutcomeOf<C>>;

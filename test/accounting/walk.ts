@@ -47,7 +47,7 @@ export const vars = {
   JWT_SECRET: "s".repeat(32),
   PUBLIC_LOGS: "on",
   MCP: "on",
-  TENANT_SHARE: "1",
+  TENANT_QUOTA: "1",
 };
 export const admin = { Authorization: "Bearer admin" };
 

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { useCluster } from "./local-cluster.ts";
 
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), TENANT_SHARE: "1" };
+const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), TENANT_QUOTA: "1" };
 const cluster = useCluster({ nodes: 1, vars });
 
 /** JSON makes 6 MB of it, more than the buffers of a connection take. */

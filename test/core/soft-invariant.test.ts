@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { advanced, lowered, softInvariants } from "../../src/core/soft-invariant.ts";
-import { Shares } from "../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../src/protocol/transport/rate-limiter.ts";
 import { Leader } from "../node/leader.ts";
 
 test("a count below zero, or a position that goes back, fails a test", () => {
@@ -16,9 +16,9 @@ test("in production a broken one is counted in a node's measures, and only the f
     softInvariants.areFatal = true;
     logged.mockRestore();
   });
-  const shares = new Shares(10);
-  shares.giveBack("a", 1);
-  shares.giveBack("b", 1);
+  const pool = new PermitPool(10);
+  pool.giveBack("a", 1);
+  pool.giveBack("b", 1);
   expect(new Leader([1]).node.measures?.brokenInvariants).toBe(2);
   expect(logged).toHaveBeenCalledOnce();
 });

@@ -49,7 +49,7 @@ describe("a subscription", () => {
   it("costs its tenant each stream that a request names, also if there is no such stream", async () => {
     const streams = Array.from({ length: 3_000 }, (_, at) => `a/${at}`);
     const body = { ...pull, streams, wake_stream: "a/wake" };
-    stage.share = 0.01;
+    stage.quota = 0.01;
     stage.evict();
     await stage.put("a/first", body, "a/");
     await expect(stage.put("a/second", body, "a/")).rejects.toMatchObject({ kind: "too-many-requests" });

@@ -53,7 +53,7 @@ it("a tenant does not pay for the admin's requests to its subscription", async (
   expect(await paid("streams", { streams: ["a/more"] }, "admin")).toEqual([204]);
 });
 
-it("an old token of a wake still works, and takes nothing from its tenant's share", async () => {
+it("an old token of a wake still works, and takes nothing from its tenant's quota", async () => {
   const { harness, end } = await claimed(tenantToken);
   harness.now = Date.now() + 3_600_000;
   const accounts = ["a/\0old wakes", "a/\0old wakes"];

@@ -207,7 +207,7 @@ describe("the room of a tenant's subscriptions", () => {
     (await stage.put(`a/${id}`, { type: "pull-wake", streams, wake_stream: "a/w" }, "a/")).status;
 
   it("holds fewer streams if their names are long, also if all come at once", async () => {
-    // The stage's clock stands still, so a tenant that has used its share would never get more.
+    // The stage's clock stands still, so a tenant that has used its quota would never get more.
     vi.spyOn(RateLimiter.prototype, "mustWait").mockReturnValue(false);
     const { command } = MemoryBacking.prototype;
     const { promise: allDecided, resolve } = Promise.withResolvers<void>();

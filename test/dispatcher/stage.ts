@@ -18,8 +18,8 @@ export class Stage<B extends Backing = MemoryBacking> {
   readonly backing: B;
   /** Later than the real present, by which the expiry of tokens is checked. */
   now = 4_000_000_000_000;
-  /** The share of a tenant in the next life of the object. */
-  share = 0.25;
+  /** The quota of a tenant in the next life of the object. */
+  quota = 0.25;
   alarmAt: number | null = null;
   readonly notes = new Map<string, string>();
   readonly #lives: object[] = [];
@@ -60,7 +60,7 @@ export class Stage<B extends Backing = MemoryBacking> {
             this.alarmAt = Math.min(Math.max(at, this.now), this.alarmAt ?? Number.POSITIVE_INFINITY);
         },
       },
-      this.share,
+      this.quota,
     );
   }
 

@@ -52,7 +52,7 @@ describe("operations that wait for one subscription", () => {
   );
 
   it("of one tenant do not lock out the owner", async () => {
-    // The stage's clock stands still, so a tenant that has used its share would never get more.
+    // The stage's clock stands still, so a tenant that has used its quota would never get more.
     vi.spyOn(RateLimiter.prototype, "mustWait").mockReturnValue(false);
     const endTurn = await takeTurn();
     const flood = Promise.allSettled(Array.from({ length: 101 }, () => stage.operate(link, "a")));

@@ -354,7 +354,7 @@ describe("the subscriptions of a tenant", () => {
     expect((await stage.until(() => receiver.call(3))).body.subscription_id).toBe("b/0");
   });
 
-  it("are woken by its share, and another tenant's do not wait for them", async () => {
+  it("are woken by its quota, and another tenant's do not wait for them", async () => {
     const pull = (prefix: string) => ({
       type: "pull-wake",
       pattern: `${prefix}log`,
@@ -377,7 +377,7 @@ describe("the subscriptions of a tenant", () => {
     const streams = Array.from({ length: 3_000 }, (_, at) => `a/quiet/${at}`);
     await putMany(3, { ...hook(receiver.url, "a/none"), streams });
     await stage.put("a/last", hook(receiver.url, "a/log"), "a/");
-    stage.share = 0.01;
+    stage.quota = 0.01;
     stage.evict();
     await stage.append("a/log");
     await stage.ring();

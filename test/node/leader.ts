@@ -23,7 +23,7 @@ const plainOptions: NodeOptions = {
   uncommittedBytesMax: 8_000,
   requestsMax: 8,
   readersMax: 4,
-  tenantShare: 0.25,
+  tenantQuota: 0.25,
   tailEntries: 1_000,
   tailBytes: 1_000_000,
   deadRowsMax: 100,

@@ -149,7 +149,7 @@ describe("a node refuses, with a reason of its own,", () => {
     expect(load(leader)).toEqual(nothing);
   });
 
-  it("what a tenant asks beyond its share, and serves the others", () => {
+  it("what a tenant asks beyond its quota, and serves the others", () => {
     const leader = leading();
     const mine = { tenant: "a/" };
     const polls = [1, 2, 3, 4].map(() => leader.request({ ...page({ at: "tail" }, 60_000), ...mine }));

@@ -113,14 +113,14 @@ describe("the time of a node", () => {
     ["reads at a follower", { kind: "read-index", tenant: "a" }],
   ];
 
-  it.each(floods)("goes to a tenant's %s by its share, while others are served at once", (_, request) => {
+  it.each(floods)("goes to a tenant's %s by its quota, while others are served at once", (_, request) => {
     const node = new Shared();
     const answers = node.flood(request, 600);
     for (const tenant of ["b", ""])
       expect(verdict(node.run(command(appendTo("b"), tenant)))).toBe("appended");
     const before = node.workMs("a");
     node.pass(1_000);
-    expect(node.workMs("a") - before).toBeCloseTo(1_000 * roomy.tenantShare, -1);
+    expect(node.workMs("a") - before).toBeCloseTo(1_000 * roomy.tenantQuota, -1);
     node.pass(5_000);
     expect(answers.flat().filter(({ kind }) => kind !== "failure")).toHaveLength(600);
   });
@@ -182,7 +182,7 @@ describe("the time of a node", () => {
     expect(polls.flat()).toMatchObject(polls.map(() => ({ result: { next: 1 } })));
   });
 
-  it("goes to a tenant's tails by its share: another tenant's tail does not wait behind them, and one that left gets nothing", () => {
+  it("goes to a tenant's tails by its quota: another tenant's tail does not wait behind them, and one that left gets nothing", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
     const tails = new FanOut(() => node.node.replica, node.host, bounds);

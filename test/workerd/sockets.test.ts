@@ -143,7 +143,7 @@ describe("a session", () => {
 });
 
 describe("a node", () => {
-  it("closes a session that sends far more than its tenant's share, and serves other tenants", async () => {
+  it("closes a session that sends far more than its tenant's quota, and serves other tenants", async () => {
     const { cluster, follower } = await started(env.HASTY);
     const client = await Client.open(cluster, follower, { tenant: "a" });
     const invalid = { kind: "append", id: 1, log: "a", records: [{ unknown: new Array(600_000).fill(0) }] };

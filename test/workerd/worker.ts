@@ -49,7 +49,7 @@ class Drowsy extends Node {
 /** A node that has no patience with slow subscribers, and almost no time for tenants. */
 class Hasty extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly HASTY: DurableObjectNamespace }) {
-    super(ctx, { ...env, NODES: env.HASTY, TENANT_SHARE: "0.000001" });
+    super(ctx, { ...env, NODES: env.HASTY, TENANT_QUOTA: "0.000001" });
   }
 
   protected override tailOptions(): FanOutOptions {

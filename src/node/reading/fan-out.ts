@@ -56,7 +56,7 @@ export class FanOut {
   readonly #byLog = new Map<LogId, Set<Subscriber>>();
   /** Subscribers that may have something to get, in the order in which they are served. */
   readonly #due = new Set<Subscriber>();
-  /** Due subscribers of the tenants that have used their share of the node's time. Each set waits for one turn. */
+  /** Due subscribers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
   readonly #throttled = new Map<string, Set<Subscriber>>();
   /** Subscribers that wait for a later index than this node has. */
   readonly #ahead = new Set<Subscriber>();

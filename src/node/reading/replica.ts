@@ -110,7 +110,7 @@ export class Replica {
 
 /** A reader that follows a log. */
 export interface Subscriber {
-  /** The tenant whose share of the node's time the subscriber uses. */
+  /** The tenant whose quota of the node's time the subscriber uses. */
   readonly tenant: string;
   readonly position: TailPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */

@@ -1,7 +1,7 @@
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import { costMs, Shares } from "../../protocol/transport/rate-limiter.ts";
+import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
 /** The size of a waiting command without its records, bytes. */
@@ -20,19 +20,19 @@ interface Admitted {
 /** The work under way in one node, which tenants share. */
 export class Load {
   /** Requests without an answer yet. */
-  readonly requests: Shares;
+  readonly requests: PermitPool;
   /** The reads among these requests. */
-  readonly readers: Shares;
+  readonly readers: PermitPool;
   /** Bytes of the commands that wait for their turn or have no answer yet. */
-  readonly bytes: Shares;
+  readonly bytes: PermitPool;
   readonly #limits: Limits;
 
   constructor(limits: Limits) {
     this.#limits = limits;
-    this.requests = new Shares(limits.requestsMax);
-    this.readers = new Shares(limits.readersMax);
+    this.requests = new PermitPool(limits.requestsMax);
+    this.readers = new PermitPool(limits.readersMax);
     // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants apart.
-    this.bytes = new Shares(limits.uncommittedBytesMax / 2);
+    this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
   }
 
   /** What one tenant has under way. */

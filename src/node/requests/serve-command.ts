@@ -23,7 +23,7 @@ import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./c
 import { type Expected, Ticket } from "./waiting.ts";
 
 /** A caller, and its part of the outcome. */
-interface Share {
+interface Recipient {
   readonly caller: Caller;
   readonly of: (outcome: Outcome) => Outcome;
 }
@@ -63,12 +63,12 @@ export function serveJoining(parts: MemberParts): void {
   if (parts.joining.length === 0) return;
   for (const appends of jointsOf(parts.joining.splice(0))) {
     let next = 0;
-    const shares = appends.map(({ command: { count }, caller }): Share => {
+    const recipients = appends.map(({ command: { count }, caller }): Recipient => {
       const offset = next;
       next += count;
       return { caller, of: (outcome) => partOf(outcome, offset, count) };
     });
-    serveAs(parts, joined(appends), shares);
+    serveAs(parts, joined(appends), recipients);
   }
 }
 
@@ -76,17 +76,18 @@ export function serveJoining(parts: MemberParts): void {
 function serveAs(
   parts: MemberParts,
   command: Command,
-  shares: readonly Share[],
+  recipients: readonly Recipient[],
   beganAt?: number,
 ): Answer | null {
   const { lastIndex } = parts.raft.state;
-  const home = { slots: parts.splits.slotsAt(lastIndex), slot: shares[0]?.caller.slot };
+  const home = { slots: parts.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
   const decision = decide(command, parts.logs, parts.host.now(), beganAt, home);
-  if (decision.kind === "propose") return propose(parts, command.name, decision, shares);
-  const lack = decision.unwritten && lackOfRoom(parts, decision.unwritten, shares[0]?.caller.quotas ?? []);
-  if (lack) return failAll(parts, lack, shares);
+  if (decision.kind === "propose") return propose(parts, command.name, decision, recipients);
+  const lack =
+    decision.unwritten && lackOfRoom(parts, decision.unwritten, recipients[0]?.caller.quotas ?? []);
+  if (lack) return failAll(parts, lack, recipients);
   const answer = toAnswer(decision.outcome);
-  for (const { ticket } of shares.map(({ caller }) => caller))
+  for (const { ticket } of recipients.map(({ caller }) => caller))
     confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
 }
@@ -101,19 +102,19 @@ function propose(
   parts: MemberParts,
   name: string,
   { entry, outcome }: Proposal,
-  shares: readonly Share[],
+  recipients: readonly Recipient[],
 ): Failure | null {
-  const quotas = shares[0]?.caller.quotas ?? [];
+  const quotas = recipients[0]?.caller.quotas ?? [];
   const limit = quotas.length === 0 ? null : parts.quotas.admit(quotas, entry, parts.now());
-  if (limit !== null) return failAll(parts, limit, shares);
+  if (limit !== null) return failAll(parts, limit, recipients);
   const data = encodeLogEntry(entry);
   const proposal = parts.storageLimit.takes(entry, data.byteLength, parts.logs)
     ? parts.raft.propose(data, formatOf(entry))
     : "storage-full";
-  if (typeof proposal === "string") return failAll(parts, proposal, shares);
+  if (typeof proposal === "string") return failAll(parts, proposal, recipients);
   const { index, term } = proposal;
   parts.quotas.proposed(name, entry);
-  parts.growth.wrote(shares.length, () => ("state" in entry ? entry : parts.logs.life(name)));
+  parts.growth.wrote(recipients.length, () => ("state" in entry ? entry : parts.logs.life(name)));
   parts.write();
   parts.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
@@ -121,16 +122,16 @@ function propose(
     parts.notifier.documented(index, entry.value === null);
   if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) parts.notifier.marked(index);
   const whole = outcome(index, term);
-  for (const { caller, of } of shares) {
+  for (const { caller, of } of recipients) {
     if (isAppend) parts.placement.appended(caller.near, parts.now());
     awaitEntry(parts, index, term, toAnswer(of(whole)), caller.ticket);
   }
   return null;
 }
 
-function failAll(parts: MemberParts, reason: FailureReason, shares: readonly Share[]): Failure {
+function failAll(parts: MemberParts, reason: FailureReason, recipients: readonly Recipient[]): Failure {
   const failed = failure(parts, reason);
-  for (const { caller } of shares) caller.ticket.answer(failed);
+  for (const { caller } of recipients) caller.ticket.answer(failed);
   return failed;
 }
 

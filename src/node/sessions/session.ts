@@ -26,7 +26,7 @@ import {
   type SocketTerms,
   sessionLimits,
 } from "../../protocol/sessions/protocol.ts";
-import { costMs, type Shares } from "../../protocol/transport/rate-limiter.ts";
+import { costMs, type PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
@@ -48,9 +48,9 @@ export interface SessionNode extends ShardNode {
   /** How long the last call with appends took. */
   readonly lastCall: { ms: number };
   /** Bounds the tails of all of the node's sessions. */
-  readonly tailPlaces: Shares;
+  readonly tailPlaces: PermitPool;
   /** Bounds the characters of the appends that all of its sessions have under way. */
-  readonly room: Shares;
+  readonly room: PermitPool;
   readonly unread: UnreadRoom;
   /** As `RateLimiter.charge`. */
   charge(tenant: string, ms: number): void;

@@ -10,7 +10,7 @@ import {
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../protocol/transport/answers.ts";
-import { costMs, Shares } from "../../protocol/transport/rate-limiter.ts";
+import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
@@ -32,7 +32,7 @@ export const TAILS_MAX = 20_000;
 const charactersMax = 8_388_608;
 
 /**
- * How much work a tenant may have had beyond its share, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
+ * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
  * message closes its session. `socket` is much lower, so a wave of new connections closes no open session. All the appends that a
  * tenant may have under way cost less than `message`.
  */
@@ -59,8 +59,8 @@ interface SocketParts {
 export class Sockets implements SocketFace, SessionNode {
   readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
-  readonly tailPlaces = new Shares(TAILS_MAX);
-  readonly room = new Shares(charactersMax);
+  readonly tailPlaces = new PermitPool(TAILS_MAX);
+  readonly room = new PermitPool(charactersMax);
   readonly unread: Unread<WebSocket>;
   readonly #parts: SocketParts;
   readonly #sessions = new Map<WebSocket, Session>();
@@ -69,7 +69,7 @@ export class Sockets implements SocketFace, SessionNode {
    * too: the platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, string>();
-  readonly #places = new Shares(SOCKETS_MAX);
+  readonly #places = new PermitPool(SOCKETS_MAX);
   /** When the first token expires, ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
@@ -133,10 +133,10 @@ export class Sockets implements SocketFace, SessionNode {
     const length = typeof message === "string" ? message.length : message.byteLength;
     if (this.#spend(session.tenant, costMs.item + length * costMs.byteSent, debtMsMax.message))
       session.message(message);
-    else session.close(closeCodes.overloaded, "the tenant sends more than its share");
+    else session.close(closeCodes.overloaded, "the tenant sends more than its quota");
   }
 
-  /** Charges work that can't wait for its turn. False: the tenant is too far beyond its share, and the work must not be done. */
+  /** Charges work that can't wait for its turn. False: the tenant is too far beyond its quota, and the work must not be done. */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
     const limiter = this.#parts.node.replica?.limiter;
     if (limiter !== undefined && limiter.debtMs(tenant) > debtMs) return false;

@@ -3,7 +3,7 @@ import { Problem } from "../../protocol/http/problem.ts";
 import { caughtUpAfter, type TailFormat } from "../../protocol/sessions/messages.ts";
 import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
 import { type SavedTail, sessionLimits } from "../../protocol/sessions/protocol.ts";
-import type { Shares } from "../../protocol/transport/rate-limiter.ts";
+import type { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import type { Subscriber } from "../reading/replica.ts";
@@ -13,7 +13,7 @@ import type { Subscriber } from "../reading/replica.ts";
  */
 export class SessionTails {
   readonly #fanOut: FanOut;
-  readonly #places: Shares;
+  readonly #places: PermitPool;
   readonly #home: TailHome;
   /** The running tails. The one that has waited longest comes first. */
   readonly #tails = new Map<number, SessionTail>();
@@ -21,7 +21,7 @@ export class SessionTails {
   readonly #reserved = new Map<number, number>();
 
   /** `places` bounds all tails at the node. */
-  constructor(fanOut: FanOut, places: Shares, home: TailHome) {
+  constructor(fanOut: FanOut, places: PermitPool, home: TailHome) {
     this.#places = places;
     this.#fanOut = fanOut;
     this.#home = home;

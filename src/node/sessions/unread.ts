@@ -1,5 +1,5 @@
 import { lowered } from "../../core/soft-invariant.ts";
-import { Shares } from "../../protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**
@@ -46,7 +46,7 @@ interface Backlog {
 export class Unread<Socket extends CountedSocket> {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #isReleased: (socket: Socket) => boolean;
-  readonly #shares = new Shares(unreadBytesMax.all);
+  readonly #pool = new PermitPool(unreadBytesMax.all);
   readonly #backlogs = new Map<Socket, Backlog>();
   readonly #watched = new WeakSet<Socket>();
   /** What waits for room, by tenant, oldest first. A timer runs while a tenant is here. */
@@ -70,7 +70,7 @@ export class Unread<Socket extends CountedSocket> {
     const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant);
     backlog.sizes.push(size);
     backlog.bytes += size;
-    this.#shares.take(tenant, size + messageBytes);
+    this.#pool.take(tenant, size + messageBytes);
   }
 
   hasRoomForRecords(tenant: string): boolean {
@@ -96,7 +96,7 @@ export class Unread<Socket extends CountedSocket> {
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#lookedAt) >= lookMs) this.#look();
-    return this.#shares.heldBy(tenant) === 0 || this.#shares.hasRoom(tenant, spare + 1);
+    return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom(tenant, spare + 1);
   }
 
   #begin(socket: Socket, tenant: string): Backlog {
@@ -130,7 +130,7 @@ export class Unread<Socket extends CountedSocket> {
       count += 1;
     }
     sizes.splice(0, count);
-    this.#shares.giveBack(tenant, bytes - backlog.bytes + count * messageBytes);
+    this.#pool.giveBack(tenant, bytes - backlog.bytes + count * messageBytes);
     if (sizes.length === 0) this.#backlogs.delete(socket);
   }
 

@@ -368,7 +368,7 @@ export const problemTable = {
     status: 429,
     title: "The tenant sends too many requests",
     description:
-      "The tenant has used its share of a node or of the Worker: requests, uncommitted bytes, waiting reads, sockets, tails, memory or time. Or it has reached its limit of appends a second. `detail` says which. Nothing was written. Try again.",
+      "The tenant has used its quota of a node or of the Worker: requests, uncommitted bytes, waiting reads, sockets, tails, memory or time. Or it has reached its limit of appends a second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,
   },
   overtaken: {

@@ -17,7 +17,7 @@ export interface Env extends AdmittingVars {
   readonly ELECTION_TIMEOUT_MS?: string;
   /** See `isDistant`. */
   readonly DISTANT?: string;
-  readonly TENANT_SHARE?: string;
+  readonly TENANT_QUOTA?: string;
   /** The required claims `iss` and `aud` of signed tokens. */
   readonly JWT_ISSUER?: string;
   readonly JWT_AUDIENCE?: string;

@@ -1,7 +1,7 @@
 import { shardsMax } from "../../core/log/slot.ts";
 import type { ArchiveRule } from "../../core/log/types.ts";
 import type { Options } from "../../core/raft/types.ts";
-import { TENANT_SHARE, tenantShareOf } from "../transport/rate-limiter.ts";
+import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
@@ -10,7 +10,7 @@ const defaults = {
   ELECTION_TIMEOUT_MS,
   LEADER_REGIONS: "",
   FOLLOW_WRITERS: "on",
-  TENANT_SHARE,
+  TENANT_QUOTA,
   ARCHIVE_AFTER_BYTES: "",
 };
 
@@ -46,12 +46,12 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** Whether leadership goes to where most appends enter. */
   readonly followWriters: boolean;
   readonly writers: WriterOptions;
-  /** Requests that a tenant may have under way in one node, if it is alone: see `Shares`. */
+  /** Requests that a tenant may have under way in one node, if it is alone: see `PermitPool`. */
   readonly requestsMax: number;
   /** The most reads among these requests. */
   readonly readersMax: number;
   /** The part of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`. */
-  readonly tenantShare: number;
+  readonly tenantQuota: number;
   /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
   readonly tailEntries: number;
   /** The same bound in bytes. */
@@ -109,7 +109,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
     requestsMax: 4_096,
     readersMax: 2_048,
-    tenantShare: tenantShareOf(vars),
+    tenantQuota: tenantQuotaOf(vars),
     leaderRegions: listOf(vars.LEADER_REGIONS),
     followWriters: oneOf("FOLLOW_WRITERS", vars.FOLLOW_WRITERS, "on", "off") === "on",
     writers: writerOptions(constant("WRITERS_WINDOW_MS", 10_000)),

@@ -41,7 +41,7 @@ export const closeCodes = {
   unreadable: 1011,
   /** The node was removed from its cluster, or a split has moved the only tail's log. */
   moved: 1012,
-  /** The tenant sends far more than its share of the node's time allows, or leaves too much unread. */
+  /** The tenant sends far more than its quota of the node's time allows, or leaves too much unread. */
   overloaded: 1013,
   dropped: 4000,
   trimmed: 4001,

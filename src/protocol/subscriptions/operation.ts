@@ -15,7 +15,7 @@ export type Operation =
 
 /** An operation as the dispatcher gets it. */
 export type PaidOperation = Operation & {
-  /** The tenant whose share pays for the operation. */
+  /** The tenant whose quota pays for the operation. */
   readonly payer: string;
 };
 

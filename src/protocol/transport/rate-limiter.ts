@@ -22,21 +22,21 @@ export const costMs = {
   byteTaken: 40 / 1_048_576,
 } as const;
 
-/** The default of the variable `TENANT_SHARE`. */
-export const TENANT_SHARE = "0.25";
+/** The default of the variable `TENANT_QUOTA`. */
+export const TENANT_QUOTA = "0.25";
 
-/** The share that the variable `TENANT_SHARE` names. Throws if it is invalid. */
-export function tenantShareOf({
-  TENANT_SHARE: text = TENANT_SHARE,
+/** The quota that the variable `TENANT_QUOTA` names. Throws if it is invalid. */
+export function tenantQuotaOf({
+  TENANT_QUOTA: text = TENANT_QUOTA,
 }: {
-  readonly TENANT_SHARE?: string;
+  readonly TENANT_QUOTA?: string;
 }): number {
-  const share = Number(text);
-  if (share > 0 && share <= 1) return share;
-  throw new RangeError(`TENANT_SHARE must be above 0 and at most 1, but is ${JSON.stringify(text)}`);
+  const quota = Number(text);
+  if (quota > 0 && quota <= 1) return quota;
+  throw new RangeError(`TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`);
 }
 
-/** How far a tenant may work ahead of its share, ms. So a short burst does not wait. */
+/** How far a tenant may work ahead of its quota, ms. So a short burst does not wait. */
 const burstMs = 500;
 
 /** How long a tenant counts as present after its last work, ms. */
@@ -46,7 +46,7 @@ const presentMs = 10_000;
 const accountsMax = 10_000;
 
 interface Account {
-  /** When the tenant's share has paid for all its work so far, ms. */
+  /** When the tenant's quota has paid for all its work so far, ms. */
   paidAt: number;
   workMs: number;
   /** Work that waits, oldest first. A timer runs while there is any. */
@@ -57,7 +57,7 @@ interface Account {
 /** What a `RateLimiter` needs from its object. */
 export interface RateLimiterParts {
   /** The part of the object's time that one tenant gets while others use the object too: above 0, at most 1. */
-  readonly share: number;
+  readonly quota: number;
   /** Ms since the epoch. */
   now(): number;
   readonly after: After;
@@ -67,7 +67,7 @@ export interface RateLimiterParts {
 
 /**
  * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm, ITU-T I.371). Work
- * beyond a tenant's share waits. A refusal would not help: the next attempt would come at once, and cost as much.
+ * beyond a tenant's quota waits. A refusal would not help: the next attempt would come at once, and cost as much.
  *
  * The tenant `""` owns the whole cluster, and never waits.
  */
@@ -106,18 +106,18 @@ export class RateLimiter {
     const isAlone = now >= this.#sharedUntil && this.#parts.seesAll();
     account.workMs += ms;
     if (tenant !== "")
-      account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.share);
+      account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.quota);
   }
 
-  /** How long until a tenant is within its share again, ms; 0 if it is now. */
+  /** How long until a tenant is within its quota again, ms; 0 if it is now. */
   waitMs(tenant: string): number {
     const account = this.#accounts.get(tenant);
     return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - burstMs - this.#clock.now()));
   }
 
-  /** How much work a tenant has had beyond its share, ms. */
+  /** How much work a tenant has had beyond its quota, ms. */
   debtMs(tenant: string): number {
-    return this.waitMs(tenant) * this.#parts.share;
+    return this.waitMs(tenant) * this.#parts.quota;
   }
 
   /** Whether new work of a tenant must `wait`. */
@@ -125,7 +125,7 @@ export class RateLimiter {
     return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(tenant) > 0);
   }
 
-  /** Runs `work` later, after the tenant's earlier work and within its share. Returns a function that cancels it. */
+  /** Runs `work` later, after the tenant's earlier work and within its quota. Returns a function that cancels it. */
   wait(tenant: string, work: () => void): () => void {
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, this.#clock.now());
     const { turns } = account;
@@ -204,7 +204,7 @@ const rowsCostMs = (rows: readonly Uint8Array[]): number =>
  * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
  * gets half. However much the others hold, the next tenant can take half of the rest.
  */
-export class Shares {
+export class PermitPool {
   readonly #size: number;
   readonly #held = new Map<string, number>();
   #total = 0;

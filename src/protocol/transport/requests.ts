@@ -51,7 +51,7 @@ export type Request = Carried &
 export interface Carried {
   /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
   readonly traceparent?: string;
-  /** The tenant whose share the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
+  /** The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
   readonly tenant?: string;
   /** The limits in the request's token. */
   readonly limits?: Limits;
@@ -536,9 +536,9 @@ export const failureReasons = [
   "account-limit",
   /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
   "upgrade-under-way",
-  /** The tenant has used its share of this node's places for requests (see `Shares`), or its share of the node's time. */
+  /** The tenant has used its quota of this node's places for requests (see `PermitPool`), or its quota of the node's time. */
   "too-many-requests",
-  /** Too many reads wait (see `Shares`), at this node or at the leader that this node asked. */
+  /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
   "too-many-readers",
   /** A read was not confirmed in time. */
   "timeout",

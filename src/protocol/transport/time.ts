@@ -82,7 +82,7 @@ export async function inTime<T>(
   }
 }
 
-/** Time for consensus and for shares. It follows the wall clock, but never goes back, even if the wall clock does. */
+/** Time for consensus and for quotas. It follows the wall clock, but never goes back, even if the wall clock does. */
 export class Clock {
   readonly #wallNow: () => number;
   #lastWall: number;

@@ -104,7 +104,7 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
     SHARDS: String(shards),
     ...(options.vars?.DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the dispatcher share one thread here.
-    TENANT_SHARE: String(optionsFrom({}).tenantShare / (options.nodes + 2)),
+    TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
     LOCAL: "on",
     PLAN: "paid",
     PUBLIC_LOGS: "on",

@@ -10,7 +10,7 @@ export const variableNames: readonly string[] = [
   "ELECTION_TIMEOUT_MS",
   "LEADER_REGIONS",
   "FOLLOW_WRITERS",
-  "TENANT_SHARE",
+  "TENANT_QUOTA",
   "ARCHIVE_AFTER_BYTES",
   "BACKUPS_KEEP",
   "TRACE",

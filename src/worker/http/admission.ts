@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { costMs, RateLimiter, tenantShareOf } from "../../protocol/transport/rate-limiter.ts";
+import { costMs, RateLimiter, tenantQuotaOf } from "../../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/visit.ts";
 import { addressOf, STRANGERS } from "../auth/strangers.ts";
@@ -36,7 +36,7 @@ export class Admission {
     this.#api = api;
   }
 
-  /** Waits until the request is within the share of its sender, and opens its account. Throws the problem `too-many-requests`. */
+  /** Waits until the request is within the quota of its sender, and opens its account. Throws the problem `too-many-requests`. */
   readonly admit = async (c: Context<AppEnv>, tenant: string): Promise<void> => {
     const { world } = this.#api;
     const held = heldBytesOf(this.#api);
@@ -48,7 +48,7 @@ export class Admission {
       await this.#enter(c, limiters.addresses, address);
       // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond
       // `waitMsMax`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
-      const requestMs = Math.ceil(costMs.request / (tenantShareOf(c.env) * addressShare));
+      const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * addressShare));
       if (limiters.addresses.waitMs(address) > waitMsMax + requestMs) await this.#refuse();
     }
     await this.#enter(c, limiters.tenants, tenant);
@@ -68,12 +68,12 @@ export class Admission {
   };
 
   #limitersFor(env: Env): RateLimiters {
-    const share = tenantShareOf(env);
+    const quota = tenantQuotaOf(env);
     const clock = { now: () => this.#api.world.now(), after: byTimer };
     return {
-      tenants: new RateLimiter({ ...clock, share, seesAll: () => true }),
+      tenants: new RateLimiter({ ...clock, quota, seesAll: () => true }),
       // Even an address that is alone must leave time for the next one.
-      addresses: new RateLimiter({ ...clock, share: share * addressShare, seesAll: () => false }),
+      addresses: new RateLimiter({ ...clock, quota: quota * addressShare, seesAll: () => false }),
     };
   }
 
@@ -90,7 +90,7 @@ export class Admission {
 
   async #refuse(): Promise<never> {
     await this.#api.world.sleep(refusalMs);
-    throw new Problem("too-many-requests", "This tenant sends more than its share allows.");
+    throw new Problem("too-many-requests", "This tenant sends more than its quota allows.");
   }
 }
 

@@ -19,7 +19,7 @@ export interface AppEnv {
     limits?: Limits | undefined;
     /** Only for a stranger: the answer, unless the log is public. See `authorizeReader`. */
     refusal?: Problem;
-    /** Holds the request until its tenant's share allows it. */
+    /** Holds the request until its tenant's quota allows it. */
     admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;
     /** When `admit` began to hold the request, ms since the epoch. */
     heldSince?: number;
@@ -45,7 +45,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     env: c.env,
     nodes: world.nodes(c.env),
     deadline: now + timeoutMs,
-    // A request that waited for its tenant's share began before the wait: its client may have sent it again meanwhile.
+    // A request that waited for its tenant's quota began before the wait: its client may have sent it again meanwhile.
     beganAt: c.get("heldSince") ?? now,
     place: placeOf(c.req.raw),
     workingSet: workingSets.get(c.req.raw),

@@ -53,14 +53,14 @@ export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandle
     return [...(taken.length === 0 ? allMethods : taken)];
   };
   const shared = async (c: Context<AppEnv>, next: Next, origins: Origins): Promise<Response | undefined> => {
-    const share = cors({
+    const allow = cors({
       origin: origins === "*" ? origins : [...origins],
       allowMethods: (_, { req }) => takenAt(req.path),
       allowHeaders: [...face.allowHeaders],
       exposeHeaders: [...face.exposeHeaders],
       maxAge: MAX_AGE_S,
     });
-    const preflight = await share(c, next);
+    const preflight = await allow(c, next);
     if (preflight === undefined) return undefined;
     const isAllowed = preflight.headers.has("Access-Control-Allow-Origin");
     preflight.headers.set("Cache-Control", isAllowed ? `public, max-age=${MAX_AGE_S}` : "no-store");

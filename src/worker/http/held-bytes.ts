@@ -1,5 +1,5 @@
 import { viewOf } from "../../core/log/bytes.ts";
-import { Shares } from "../../protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/visit.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
@@ -40,9 +40,9 @@ interface Holding extends Sender {
  * up may run no more code, not even a timer. So a request that finds no room closes the expired places.
  */
 export class HeldBytes {
-  readonly #tenants = new Shares(HELD_BYTES_MAX);
-  /** A shared buffer counts for each of its addresses, so the total of these shares means nothing. */
-  readonly #addresses = new Shares(HELD_BYTES_MAX);
+  readonly #tenants = new PermitPool(HELD_BYTES_MAX);
+  /** A shared buffer counts for each of its addresses, so the total of this pool means nothing. */
+  readonly #addresses = new PermitPool(HELD_BYTES_MAX);
   /** The places that hold bytes now. */
   readonly #holdings = new Set<Holding>();
   /** The newest buffer with each key. So an answer is compared with one buffer at most. */
@@ -102,7 +102,7 @@ export class HeldBytes {
     return holding.shared.bytes;
   }
 
-  /** The rule of `Shares` holds for an address too: it never takes more than it leaves to the rest of its tenant. */
+  /** The rule of `PermitPool` holds for an address too: it never takes more than it leaves to the rest of its tenant. */
   #fits({ tenant, address }: Sender, ofTenant: number, ofAddress: number): boolean {
     const left = address === undefined ? 0 : this.#addresses.heldBy(address) + ofAddress;
     return this.#tenants.hasRoom(tenant, ofTenant + left);

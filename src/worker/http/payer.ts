@@ -13,7 +13,7 @@ export interface Payer {
   /** Pays for bytes that have arrived. */
   payForBody(bytes: number): void;
   payForAnswer(bytes: number): void;
-  /** Waits until the tenant is within its share of the time. */
+  /** Waits until the tenant is within its quota of the time. */
   turn(): Promise<void>;
   /** Opens an empty place. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
   place(drop?: () => void): Place;
@@ -191,7 +191,7 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 
 /**
  * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
- * Later pages wait for the tenant's share of the time. If a later page gets no place, `whenFull` says what happens.
+ * Later pages wait for the tenant's quota of the time. If a later page gets no place, `whenFull` says what happens.
  */
 export async function paidPages(
   request: Request,

@@ -8,7 +8,7 @@ import { everything } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
 import { readerOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
 
@@ -64,8 +64,8 @@ export class Place implements SessionNode {
     roundBytes: 100_000,
     stallMs: 5_000,
   });
-  readonly tailPlaces = new Shares(100);
-  readonly room = new Shares(8_388_608);
+  readonly tailPlaces = new PermitPool(100);
+  readonly room = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;
   readonly lastCall = { ms: 0 };

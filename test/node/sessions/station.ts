@@ -4,7 +4,7 @@ import { Unread } from "../../../src/node/sessions/unread.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import type { Fleet } from "../fleet.ts";
 import { type FakeBuffer, FakeWire, settled } from "./scene.ts";
@@ -15,8 +15,8 @@ const tailOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, s
 export class Station implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
-  readonly tailPlaces = new Shares(100);
-  readonly room = new Shares(8_388_608);
+  readonly tailPlaces = new PermitPool(100);
+  readonly room = new PermitPool(8_388_608);
   readonly unread: Unread<FakeBuffer>;
   readonly wire = new FakeWire();
   readonly #session: Session;

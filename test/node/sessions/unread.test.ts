@@ -114,7 +114,7 @@ describe("unread bytes", () => {
 });
 
 describe("the sessions of a tenant", () => {
-  test("have no more tails together than its share, until one ends, and leave places for others", async () => {
+  test("have no more tails together than its quota, until one ends, and leave places for others", async () => {
     const clients = Array.from({ length: 100 }, () => client("a"));
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];

@@ -190,7 +190,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     appendBytesMax: random.pick([1, 60, 300, 65_536]),
     uncommittedBytesMax: random.pick([1, 200, 2_000, 1_000_000]),
     requestsMax: random.pick([1, 3, 1_000, 1_000, 1_000]),
-    tenantShare: 0.25,
+    tenantQuota: 0.25,
     readersMax: random.pick([1, 1_000, 1_000]),
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),

@@ -19,8 +19,8 @@ async function tenant(prefix: string): Promise<Record<string, string>> {
 }
 
 /** A Worker to which tenant a has sent a large body that reached no node. */
-async function afterLargeBody(headers: Record<string, string>, TENANT_SHARE = "0.005"): Promise<Harness> {
-  const api = new Harness({ ...vars, TENANT_SHARE });
+async function afterLargeBody(headers: Record<string, string>, TENANT_QUOTA = "0.005"): Promise<Harness> {
+  const api = new Harness({ ...vars, TENANT_QUOTA });
   for (const log of ["a", "b"]) await api.send("PUT", `/v1/logs/${log}`, { headers: admin });
   expect(await api.append("a", nested, { ...(await tenant("a")), ...headers })).toMatchObject({
     status: 400,
@@ -48,7 +48,7 @@ test.each([
   },
 );
 
-test("a tenant far beyond its share is refused, slowly, and no node hears of it", async () => {
+test("a tenant far beyond its quota is refused, slowly, and no node hears of it", async () => {
   const api = await afterLargeBody({}, "0.001");
   const ask = vi.spyOn(api.nodes, "ask");
   const answer = await api.append("a", record, await tenant("a"));
@@ -97,7 +97,7 @@ describe("an anonymous reader", () => {
 
   /** Reads a public page of 1 MB. The clock stands still, as if all requests came at once. */
   async function publicPage() {
-    const api = new Harness({ ...vars, PUBLIC_LOGS: "on", TENANT_SHARE: "0.05" });
+    const api = new Harness({ ...vars, PUBLIC_LOGS: "on", TENANT_QUOTA: "0.05" });
     await api.sendJson("PUT", "/v1/logs/a", { public: true }, admin);
     await api.append("a", "x".repeat(1_000_000), { ...admin, "Content-Type": "text/plain" });
     Object.defineProperty(api, "now", { get: () => 0, set: () => {} });
@@ -115,7 +115,7 @@ describe("an anonymous reader", () => {
     });
     waits.resolve();
     const served = (await Promise.allSettled(crowd)).filter(({ status }) => status === "fulfilled");
-    // The burst and the longest wait are 5.5 s, and a request takes 16 ms of its address's share.
+    // The burst and the longest wait are 5.5 s, and a request takes 16 ms of its address's quota.
     expect(served.length).toBe(Math.ceil(5_500 / 16));
   });
 

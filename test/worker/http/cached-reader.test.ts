@@ -322,7 +322,7 @@ test("cached events have caught up only after all pages that the log had at thei
   );
 });
 
-test("cached events keep no page that they have sent, because no tenant's share counts that memory", async () => {
+test("cached events keep no page that they have sent, because no tenant's quota counts that memory", async () => {
   await put("a", { public: true });
   const pages: WeakRef<Page>[] = [];
   const { page } = CachedReader.prototype;
@@ -549,7 +549,7 @@ test("only a token that may read a log can make it public, and only if the opera
   expect(api.nodes.asked).toEqual([]);
 });
 
-test("strangers have one tenant's share of the Worker, whatever names they try", async () => {
+test("strangers have one tenant's quota of the Worker, whatever names they try", async () => {
   const answers = await Promise.all(Array.from({ length: 700 }, (_, at) => get(`logs/guess-${at}/records`)));
   expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([401]));
   expect(api.slept.length).toBeGreaterThan(0);

@@ -21,8 +21,8 @@ async function tenant(prefix: string): Promise<Headers> {
 const [a, b] = [await tenant("a"), await tenant("b")];
 
 /** A Worker with the text streams `a` and `b`. Each has two records, which are one page each. The stream `a` is closed. */
-async function withStreams(TENANT_SHARE = "1"): Promise<Harness> {
-  const api = new Harness({ ...vars, TENANT_SHARE });
+async function withStreams(TENANT_QUOTA = "1"): Promise<Harness> {
+  const api = new Harness({ ...vars, TENANT_QUOTA });
   for (const log of ["a", "b"]) {
     const init = { headers: { ...admin, ...text }, body: record };
     await api.send("PUT", `/v1/stream/${log}`, init);
@@ -51,7 +51,7 @@ async function stall(api: Harness, lengths: readonly number[], token = a): Promi
   return () => Promise.all(cuts.map((cut) => cut()));
 }
 
-const wholeShare = [8 * MiB, 8 * MiB, 8 * MiB, 8 * MiB];
+const wholeQuota = [8 * MiB, 8 * MiB, 8 * MiB, 8 * MiB];
 const allButOnePage = [8 * MiB, 8 * MiB, 8 * MiB, 7 * MiB];
 const refused = problem(429, "too-many-requests");
 const page = "/v1/logs/a/records?limit=1";
@@ -94,7 +94,7 @@ describe.each(faces)("%s", (_, path, accept) => {
   });
 });
 
-test.each([longRead, liveEvents])("the second page of %s waits for the tenant's share", async (path) => {
+test.each([longRead, liveEvents])("the second page of %s waits for the tenant's quota", async (path) => {
   const api = await withStreams("0.005");
   const answer = await api.request("GET", path, { headers: a });
   const ask = api.nodes.ask.bind(api.nodes);
@@ -118,15 +118,15 @@ test("a later page without room breaks a long read off, and ends live=sse after 
       last = new TextDecoder().decode((await reader.read()).value);
     readers.push(reader);
   }
-  const cut = await stall(api, wholeShare);
+  const cut = await stall(api, wholeQuota);
   await expect(readers[0]?.read()).rejects.toThrow("too many bytes");
   expect([last.endsWith("}\n\n"), (await readers[1]?.read())?.done]).toEqual([true, true]);
   await cut();
 });
 
-test("unfinished bodies fill only their tenant's share, refuse only its large requests, and give the room back", async () => {
+test("unfinished bodies fill only their tenant's quota, refuse only its large requests, and give the room back", async () => {
   const api = await withStreams();
-  const cut = await stall(api, wholeShare);
+  const cut = await stall(api, wholeQuota);
   const append = (log: string, token: Headers, body: string, length: Headers = {}) =>
     api.append(log, body, { ...token, ...text, ...length });
   const length = { "Content-Length": `${recordBytes}` };
@@ -146,14 +146,14 @@ test("unfinished bodies fill only their tenant's share, refuse only its large re
 
 test("the admin's bodies take no room", async () => {
   const api = await withStreams();
-  const cut = await stall(api, [...wholeShare, ...wholeShare], admin);
+  const cut = await stall(api, [...wholeQuota, ...wholeQuota], admin);
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
   await cut();
 });
 
 test("the places of requests that run no more code expire", async () => {
   const api = await withStreams();
-  const cut = await stall(api, wholeShare);
+  const cut = await stall(api, wholeQuota);
   expect(await api.send("GET", page, { headers: a })).toMatchObject(refused);
   api.now += 30_000;
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
@@ -209,7 +209,7 @@ test("a large list needs room as a page does", async () => {
   for (let at = 0; at < 200; at += 1)
     await api.send("PUT", `/v1/logs/${"a".repeat(250)}${at}`, { headers: admin });
   const list = () => api.send("GET", "/v1/logs?prefix=a&limit=200", { headers: a });
-  const cut = await stall(api, wholeShare);
+  const cut = await stall(api, wholeQuota);
   expect(await list()).toMatchObject(refused);
   await cut();
   expect((await list()).json.logs).toHaveLength(200);

@@ -59,7 +59,7 @@ const tenantOutput = z
       .object({
         work_ms: count("The estimated processor time of its work since the nodes last started."),
         requests: count("Its requests under way."),
-        waiting: count("Its work that waits because it has used its share of a node's time."),
+        waiting: count("Its work that waits because it has used its quota of a node's time."),
         sockets: count("Its WebSockets and event streams."),
       })
       .nullable()
@@ -183,7 +183,7 @@ interface Seen {
   readonly owners: ReadonlyMap<string, number> | null;
 }
 
-/** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's share. */
+/** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
 async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([

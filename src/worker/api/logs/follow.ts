@@ -76,7 +76,7 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
   return eventsResponse(followed, ({ page: first }, silenceMs, firstId) => {
     const { log } = first;
     let catchUpTo: number | undefined = first.tail;
-    // No page is kept once it is sent: the tenant's share of the memory counts only bytes that wait for their reader.
+    // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their reader.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
     /** Makes the events of a page. Returns where the next page begins; null: the events end. */
     const add = (page: Page | null): number | null => {

@@ -101,7 +101,7 @@ export const readRecords = route({
       throw invalidParameter("query", "limit", message);
     }
     const consistency = consistencyOf(c, query);
-    // A larger page may not fit into the share of one address.
+    // A larger page may not fit into the quota of one address.
     const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
     const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
     const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };

@@ -32,7 +32,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   gauge("tenant_requests", "A tenant's requests under way.", byTenant("requests")),
   gauge(
     "tenant_waiting",
-    "Work that waits because its tenant has used its share of the time.",
+    "Work that waits because its tenant has used its quota of the time.",
     byTenant("waiting"),
   ),
   gauge("tenant_queued_bytes", "Bytes of a tenant's requests under way.", byTenant("queuedBytes")),

@@ -1,27 +1,27 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Shares } from "../../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 
 /** Takes places, one by one, until there is no room. */
-function fill(shares: Shares, tenant: string): number {
+function fill(pool: PermitPool, tenant: string): number {
   let taken = 0;
-  for (; shares.hasRoom(tenant, 1); taken += 1) shares.take(tenant, 1);
+  for (; pool.hasRoom(tenant, 1); taken += 1) pool.take(tenant, 1);
   return taken;
 }
 
 test("each tenant that takes all it can leaves as much for the next", () => {
-  const shares = new Shares(64);
-  expect(["a", "b", "c", "d"].map((tenant) => fill(shares, tenant))).toEqual([64, 32, 16, 8]);
-  expect(shares.hasRoom("a", 1)).toBe(false);
+  const pool = new PermitPool(64);
+  expect(["a", "b", "c", "d"].map((tenant) => fill(pool, tenant))).toEqual([64, 32, 16, 8]);
+  expect(pool.hasRoom("a", 1)).toBe(false);
 });
 
 test("what is given back is shared anew, until greedy tenants hold the same", () => {
-  const shares = new Shares(60);
-  const held = { a: fill(shares, "a"), b: 0 };
+  const pool = new PermitPool(60);
+  const held = { a: fill(pool, "a"), b: 0 };
   for (let round = 0; round < 100; round += 1) {
-    shares.giveBack("a", 1);
-    held.b += fill(shares, "b");
-    held.a += fill(shares, "a") - 1;
+    pool.giveBack("a", 1);
+    held.b += fill(pool, "b");
+    held.a += fill(pool, "a") - 1;
   }
   expect(held).toEqual({ a: 40, b: 40 });
 });
@@ -34,21 +34,21 @@ test("whatever is taken and given back, no tenant takes more than it leaves free
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const shares = new Shares(100);
+      const pool = new PermitPool(100);
       const held = { a: 0, b: 0, c: 0 };
       for (const { tenant, amount, isTaken } of steps) {
-        if (isTaken && shares.hasRoom(tenant, amount)) {
-          shares.take(tenant, amount);
+        if (isTaken && pool.hasRoom(tenant, amount)) {
+          pool.take(tenant, amount);
           held[tenant] += amount;
-          expect(held[tenant]).toBeLessThanOrEqual(200 - shares.total);
+          expect(held[tenant]).toBeLessThanOrEqual(200 - pool.total);
         } else if (!isTaken && held[tenant] >= amount) {
-          shares.giveBack(tenant, amount);
+          pool.giveBack(tenant, amount);
           held[tenant] -= amount;
         }
       }
-      for (const tenant of ["a", "b", "c"] as const) shares.giveBack(tenant, held[tenant]);
-      expect(shares.total).toBe(0);
-      expect(fill(shares, "a")).toBe(100);
+      for (const tenant of ["a", "b", "c"] as const) pool.giveBack(tenant, held[tenant]);
+      expect(pool.total).toBe(0);
+      expect(fill(pool, "a")).toBe(100);
     }),
   );
 });
