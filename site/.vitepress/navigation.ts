@@ -8,15 +8,15 @@ const contents = new URL("../../docs/README.md", import.meta.url);
 
 /** The lists of docs/README.md, each below its heading. */
 export function sidebar(): DefaultTheme.SidebarItem[] {
-  const shards: { text: string; items: DefaultTheme.SidebarItem[] }[] = [];
+  const groups: { text: string; items: DefaultTheme.SidebarItem[] }[] = [];
   const tokens = new MarkdownIt().parse(readFileSync(contents, "utf8"), {});
   for (const [at, { type, tag }] of tokens.entries()) {
     if (type === "heading_open" && tag === "h2")
-      shards.push({ text: tokens[at + 1]?.content ?? "", items: [] });
+      groups.push({ text: tokens[at + 1]?.content ?? "", items: [] });
     if (type !== "list_item_open") continue;
     const [link, text] = tokens[at + 2]?.children ?? [];
     const path = join("/docs", String(link?.attrGet("href")));
-    shards.at(-1)?.items.push({ text: text?.content ?? "", link: pagePath(path) });
+    groups.at(-1)?.items.push({ text: text?.content ?? "", link: pagePath(path) });
   }
-  return shards;
+  return groups;
 }

@@ -50,7 +50,7 @@ export interface Appended {
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /** The append's place among all changes of its log's Raft group. Another client that reads with this `min_index` sees the records. */
+  /** The append's place among all changes of its log's shard. Another client that reads with this `min_index` sees the records. */
   readonly index: number;
   /** The term of the leader that stored it. */
   readonly term: number;

@@ -173,7 +173,7 @@ export interface ClusterMember {
   readonly appendShare?: number | undefined;
 }
 
-/** The members of a cluster, as its Raft log names them. */
+/** The members of a shard, as its Raft log names them. */
 export interface ClusterConfiguration {
   /** The `expectedIndex` of the next change. */
   readonly index: number;

@@ -42,7 +42,7 @@ const aliasesMax = 10_000;
 const hopsMax = 2 * shardsMax + 1;
 
 /**
- * Sends the requests about a log to the Raft group that holds it (decision 24). That is the shard with the slot of the log's name,
+ * Sends the requests about a log to the shard that holds it (decision 24). That is the shard with the slot of the log's name,
  * unless that shard has an alias for the name. What this class remembers only saves calls: a node refuses the logs of other shards.
  */
 export class Shards {

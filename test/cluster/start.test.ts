@@ -26,7 +26,7 @@ const run = (cwd: string, ...args: string[]): Run =>
 /** On a port that no other program can take meanwhile. */
 const start = (...options: string[]) => run(process.cwd(), "dev", "--port", "0", ...options);
 
-/** What the first shard of the pattern found in its output, or all of it. */
+/** What the first group of the pattern found in its output, or all of it. */
 async function untilSaid(server: Run, pattern: RegExp): Promise<string> {
   const [all, first = all] = await server.until("stdout", pattern);
   return first;

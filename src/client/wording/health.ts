@@ -170,9 +170,9 @@ function silentMajority(
   { voters, outgoing }: ClusterConfiguration,
   members: readonly ClusterMember[],
 ): { readonly silent: readonly ClusterMember[]; readonly all: number } | null {
-  for (const shard of [voters, outgoing]) {
-    const silent = members.filter((member) => shard.includes(member.id) && !isThere(member));
-    if (shard.length > 0 && silent.length >= shard.length / 2) return { silent, all: shard.length };
+  for (const ids of [voters, outgoing]) {
+    const silent = members.filter((member) => ids.includes(member.id) && !isThere(member));
+    if (ids.length > 0 && silent.length >= ids.length / 2) return { silent, all: ids.length };
   }
   return null;
 }

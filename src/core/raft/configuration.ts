@@ -102,7 +102,7 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
 
 /** The identity of a node. Written once, when it becomes a node of its cluster. */
 export interface Identity {
-  /** The name of its Raft group. With only one shard, that is the name of the cluster. */
+  /** The name of its shard. With only one shard, that is the name of the cluster. */
   readonly cluster: string;
   /** How many shards the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
   readonly shards?: number;

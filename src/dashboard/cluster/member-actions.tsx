@@ -87,7 +87,7 @@ function RegionField({ others, proposed }: RegionFieldProps) {
   const regions = regionsWithin[useClusterNow().value?.jurisdiction ?? "none"];
   const used = others.map(({ region }) => elsewhere[region] ?? region);
   const usable = regions.filter((region) => !(region in elsewhere));
-  const shards = {
+  const groups = {
     "Without a node": usable.filter((region) => !used.includes(region)),
     "With a node: both may fail together": usable.filter((region) => used.includes(region)),
     "No objects there: it starts elsewhere": regions.filter((region) => region in elsewhere),
@@ -96,10 +96,10 @@ function RegionField({ others, proposed }: RegionFieldProps) {
     <label>
       Where the new node lives
       <select name="region">
-        {Object.entries(shards)
+        {Object.entries(groups)
           .filter(([, members]) => members.length > 0)
-          .map(([shard, members]) => (
-            <optgroup key={shard} label={shard}>
+          .map(([group, members]) => (
+            <optgroup key={group} label={group}>
               {members.map((region) => (
                 <option key={region} value={region} selected={region === proposed}>
                   {places[region]} ({region})

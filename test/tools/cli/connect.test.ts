@@ -87,7 +87,7 @@ test("a write that is not sent again after a lost answer is never said to be", a
   said.mockRestore();
 });
 
-test("the help has its commands in shards, and none outside of them", () => {
+test("the help has its commands in groups, and none outside of them", () => {
   const headings = makeProgram()
     .helpInformation()
     .match(/^\S.*:$/gm);
@@ -95,8 +95,8 @@ test("the help has its commands in shards, and none outside of them", () => {
 });
 
 test("the help of each command explains its arguments, and has an example", () => {
-  const leaves = (shard: Command): readonly Command[] =>
-    shard.commands.length === 0 ? [shard] : shard.commands.flatMap(leaves);
+  const leaves = (group: Command): readonly Command[] =>
+    group.commands.length === 0 ? [group] : group.commands.flatMap(leaves);
   for (const command of leaves(makeProgram())) {
     if (command.name() === "complete") continue;
     let help = "";

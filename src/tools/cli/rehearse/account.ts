@@ -82,17 +82,17 @@ export class Account {
   async #counted(worker: string, namespace: string): Promise<Work> {
     const since = `datetime_geq: "${new Date(Date.now() - 86_400_000).toISOString()}"`;
     const query = `{ viewer { accounts(filter: { accountTag: "${this.#id}" }) {
-      invocations: durableObjectsInvocationsAdaptiveShards(limit: 1000, filter: { scriptName: "${worker}", ${since} }) {
+      invocations: durableObjectsInvocationsAdaptiveGroups(limit: 1000, filter: { scriptName: "${worker}", ${since} }) {
         sum { requests }
       }
-      periodic: durableObjectsPeriodicShards(limit: 1000, filter: { namespaceId: "${namespace}", ${since} }) {
+      periodic: durableObjectsPeriodicGroups(limit: 1000, filter: { namespaceId: "${namespace}", ${since} }) {
         sum { rowsWritten activeTime }
       }
     } } }`;
     const answer = await this.#ask<Analytics>("graphql", { method: "POST", body: JSON.stringify({ query }) });
     const { invocations = [], periodic = [] } = answer?.viewer.accounts[0] ?? {};
-    const total = (shards: Sums, field: string): number =>
-      shards.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
+    const total = (groups: Sums, field: string): number =>
+      groups.reduce((all, { sum }) => all + (sum[field] ?? 0), 0);
     return {
       requests: total(invocations, "requests"),
       rows: total(periodic, "rowsWritten"),

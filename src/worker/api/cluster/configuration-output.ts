@@ -8,7 +8,7 @@ export const configurationExample = {
   fault_tolerance: 1,
 };
 
-/** The members of a cluster, as its Raft log names them. */
+/** The members of a shard, as its Raft log names them. */
 export const configurationOutput = z
   .object({
     index: z.int().describe("The index of its entry: the `expected_index` of the next change."),

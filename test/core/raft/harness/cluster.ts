@@ -206,13 +206,13 @@ export class Cluster {
     this.#cut.add(`${from} to ${to}`);
   }
 
-  /** No message passes between shards. A node in no shard is alone. */
-  partition(...shards: readonly (readonly NodeId[])[]): void {
-    const shardOf = (id: NodeId): number => shards.findIndex((shard) => shard.includes(id));
+  /** No message passes between groups. A node in no group is alone. */
+  partition(...groups: readonly (readonly NodeId[])[]): void {
+    const groupOf = (id: NodeId): number => groups.findIndex((group) => group.includes(id));
     this.heal();
     for (const { id: from } of this.nodes) {
       for (const { id: to } of this.nodes) {
-        if (shardOf(from) === -1 || shardOf(from) !== shardOf(to)) this.cut(from, to);
+        if (groupOf(from) === -1 || groupOf(from) !== groupOf(to)) this.cut(from, to);
       }
     }
   }
