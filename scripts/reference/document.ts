@@ -1,4 +1,4 @@
-import type { Api } from "../../src/routing/visit.ts";
+import type { Api } from "../../src/routing/context.ts";
 import { createWholeApp } from "../../src/worker/timberline.ts";
 
 /** The parts of an OpenAPI 3.1 document that this one uses. */

@@ -12,7 +12,7 @@ import {
 import type { Subscription, SubscriptionConfiguration } from "../protocol/subscriptions/state.ts";
 import { costMs, type RateLimiter, resultCostMs } from "../protocol/transport/rate-limiter.ts";
 import type { Names } from "../protocol/transport/requests.ts";
-import { inEach } from "../routing/visit.ts";
+import { inEach } from "../routing/context.ts";
 import type { ChangedLogs } from "./known.ts";
 import type { Registry } from "./registry.ts";
 import type { ShardReader } from "./shard-reader.ts";

@@ -10,8 +10,8 @@ import {
   startNode,
 } from "../protocol/transport/calls.ts";
 import { noticing } from "../protocol/transport/time.ts";
+import { type Api, createApi } from "./context.ts";
 import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
-import { type Api, createApi } from "./visit.ts";
 import type { Call, Nodes, World } from "./world.ts";
 
 /**

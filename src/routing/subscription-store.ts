@@ -15,7 +15,7 @@ import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Carried, Query } from "../protocol/transport/requests.ts";
 import { outcomeUnknown } from "./attempts.ts";
 import type { Cluster } from "./cluster.ts";
-import { type Api, clusterFor, inEach, type Visit } from "./visit.ts";
+import { type Api, clusterFor, inEach, type RequestContext } from "./context.ts";
 import type { Call } from "./world.ts";
 
 /** A replicated subscription, and the version that its next write expects. */
@@ -181,7 +181,7 @@ export function backingOf(api: Api, begin: () => Call): Backing {
     if (shards === null) throw new Error("the shards of the cluster are not known yet");
     return shards;
   };
-  const visit = async (shard: number): Promise<Visit> => {
+  const context = async (shard: number): Promise<RequestContext> => {
     const call = begin();
     first = await clusterFor(api, call);
     const cluster = shard === 0 ? first : known().find((one) => firstSlotOf(one.name) === shard);
@@ -193,11 +193,11 @@ export function backingOf(api: Api, begin: () => Call): Backing {
       return known().map((shard) => firstSlotOf(shard.name));
     },
     async command<C extends Command>(command: C, carried?: Carried, shard = 0) {
-      const { call, cluster } = await visit(shard);
+      const { call, cluster } = await context(shard);
       return api.shards.command({ ...call, ...(carried && { carried }) }, cluster, command);
     },
     async query<Q extends Query>(query: Q, shard = 0) {
-      const { call, cluster } = await visit(shard);
+      const { call, cluster } = await context(shard);
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
       return (await api.router.query(call, cluster, () => request)).result;
     },

@@ -2,8 +2,8 @@ import type { RegistryParts } from "../../src/dispatcher/registry.ts";
 import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
+import { createApi } from "../../src/routing/context.ts";
 import { backingOf } from "../../src/routing/subscription-store.ts";
-import { createApi } from "../../src/routing/visit.ts";
 import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness, type Vars } from "../worker/api/harness.ts";
 

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
+import { createApi } from "../../src/routing/context.ts";
 import { type Backing, backingOf } from "../../src/routing/subscription-store.ts";
-import { createApi } from "../../src/routing/visit.ts";
 import { appendTo } from "../node/storage/fixture.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "../routing/fleet-nodes.ts";
 import { Stage } from "./stage.ts";

@@ -3,7 +3,7 @@ import { formatOffset, parseOffset } from "../../src/protocol/http/stream-offset
 import type { Env } from "../../src/protocol/platform/env.ts";
 import type { AnswerOf } from "../../src/protocol/transport/answers.ts";
 import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/protocol/transport/requests.ts";
-import { createApi } from "../../src/routing/visit.ts";
+import { createApi } from "../../src/routing/context.ts";
 import type { AskOptions, World } from "../../src/routing/world.ts";
 import { StandInCache } from "../../src/tools/strict/cache.ts";
 import { answerWish, type PageCache } from "../../src/worker/reading/page-cache.ts";

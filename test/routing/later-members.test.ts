@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { clusterOf } from "../../src/routing/cluster.ts";
-import { createApi } from "../../src/routing/visit.ts";
+import { createApi } from "../../src/routing/context.ts";
 import type { Call, Nodes } from "../../src/routing/world.ts";
 import { api, beginScene, change, high, low, members, nodes } from "./split-scene.ts";
 

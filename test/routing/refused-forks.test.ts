@@ -6,7 +6,7 @@ import type { CreateCommand } from "../../src/core/log/types.ts";
 import { Problem } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { ownCluster } from "../../src/routing/cluster.ts";
-import { createApi } from "../../src/routing/visit.ts";
+import { createApi } from "../../src/routing/context.ts";
 import { appendTo, everything } from "../node/storage/fixture.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 

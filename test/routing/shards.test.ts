@@ -4,7 +4,7 @@ import { SLOTS, shardNameAt, slotOf } from "../../src/core/log/slot.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { ownCluster } from "../../src/routing/cluster.ts";
-import { createApi } from "../../src/routing/visit.ts";
+import { createApi } from "../../src/routing/context.ts";
 import { Harness, problem, type Vars } from "../worker/api/harness.ts";
 
 const eight: Vars = { LOCAL: "on", SHARDS: "8" };

@@ -28,7 +28,7 @@ import type { RecentRequests } from "./recent-requests.ts";
 import type { Expected, Ticket, Waiting } from "./waiting.ts";
 
 /** A request on its way through this node. */
-export interface RequestContext {
+export interface ServeContext {
   readonly ticket: Ticket;
   /** How long the request may still take, ms. */
   readonly timeoutMs: number;
@@ -129,7 +129,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
 export function handOn(
   parts: MemberParts,
   request: LeaderRequest,
-  context: RequestContext,
+  context: ServeContext,
   ticket: Pick<Ticket, "answer">,
 ): void {
   const { raft, detector } = parts;

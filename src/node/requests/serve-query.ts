@@ -11,7 +11,7 @@ import {
   handOn,
   type MemberParts,
   type MemberRequest,
-  type RequestContext,
+  type ServeContext,
 } from "./context.ts";
 import type { Ticket } from "./waiting.ts";
 
@@ -29,7 +29,7 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
 }
 
 /** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
-export function serveQuery(parts: MemberParts, request: Asked, context: RequestContext): void {
+export function serveQuery(parts: MemberParts, request: Asked, context: ServeContext): void {
   const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
   // An anonymous reader must not make the owner pay for rows.
   const mayWrite = parts.writesForReads && !("onlyPublic" in request.query);

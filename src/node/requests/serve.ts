@@ -19,7 +19,7 @@ import {
   type LeaderRequest,
   type MemberParts,
   type MemberRequest,
-  type RequestContext,
+  type ServeContext,
 } from "./context.ts";
 import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
 import { serveQuery } from "./serve-query.ts";
@@ -73,7 +73,7 @@ export function replyTo(
   };
 }
 
-function serve(parts: MemberParts, request: MemberRequest, context: RequestContext): void {
+function serve(parts: MemberParts, request: MemberRequest, context: ServeContext): void {
   const { raft } = parts;
   const { ticket } = context;
   if (request.kind === "leader") {
@@ -127,7 +127,7 @@ function serveReadIndex(
 }
 
 /** Serves requests that only a leader can serve. */
-function lead(parts: MemberParts, request: LeaderRequest, context: RequestContext): void {
+function lead(parts: MemberParts, request: LeaderRequest, context: ServeContext): void {
   const { ticket } = context;
   switch (request.kind) {
     case "command":
@@ -159,7 +159,7 @@ function lead(parts: MemberParts, request: LeaderRequest, context: RequestContex
 function serveWrite(
   parts: MemberParts,
   request: Carried & (CommandRequest | CommandsRequest),
-  context: RequestContext,
+  context: ServeContext,
 ): void {
   const { ticket } = context;
   // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.

@@ -6,8 +6,8 @@ import { positionAt } from "../../protocol/sessions/protocol.ts";
 import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
+import { found } from "../../routing/context.ts";
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
-import { found } from "../../routing/visit.ts";
 
 /** The node of a session, which serves its requests. */
 export interface AskableNode {

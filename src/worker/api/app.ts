@@ -3,7 +3,7 @@ import { getPath } from "hono/utils/url";
 import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
 import { isStreamPath } from "../../protocol/http/scope.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import { hideQueryToken } from "../auth/credential.ts";
 import { Admission } from "../http/admission.ts";
 import type { AppEnv } from "../http/app-env.ts";

@@ -13,7 +13,6 @@ import { Problem } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { DocumentsQuery } from "../../protocol/transport/requests.ts";
-import { refusalProblem } from "../../routing/refusal.ts";
 import {
   ask,
   carryOut,
@@ -22,8 +21,9 @@ import {
   found,
   newest,
   notOlderThan,
-  type Visit,
-} from "../../routing/visit.ts";
+  type RequestContext,
+} from "../../routing/context.ts";
+import { refusalProblem } from "../../routing/refusal.ts";
 import { json, noLog, noWrite, queryWith, route } from "../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../http/request-parts.ts";
 import { header } from "../reading/page-header-docs.ts";
@@ -140,7 +140,7 @@ export const putConsumer = route({
   headers: versionHeaders,
   body: consumerInput,
   responses: { 200: consumerAnswer("It is written.") },
-  async handle({ c, params: { log: name, consumer }, headers, body, visit }) {
+  async handle({ c, params: { log: name, consumer }, headers, body, context }) {
     const { position = null, lease, holder = lease?.holder ?? null } = body;
     const change = {
       position,
@@ -148,7 +148,7 @@ export const putConsumer = route({
       leaseMs: lease?.ttl_ms ?? null,
       expectedVersion: expectedVersion(headers),
     };
-    const outcome = await carryOut(await visit(), { kind: "consumer", name, consumer, ...change });
+    const outcome = await carryOut(await context(), { kind: "consumer", name, consumer, ...change });
     if (outcome.consumer === null) throw consumerNotFound(name, consumer);
     return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
   },
@@ -162,8 +162,8 @@ export const getConsumer = route({
   params: consumerParams,
   query: z.strictObject(consistencyQuery),
   responses: { 200: consumerAnswer("The consumer.") },
-  async handle({ c, params: { log, consumer }, query, visit }) {
-    const document = await consumerDocument(await visit(), log, consumer, query);
+  async handle({ c, params: { log, consumer }, query, context }) {
+    const document = await consumerDocument(await context(), log, consumer, query);
     return c.json(documentOutput(document), 200, { "Cache-Control": "no-store", ETag: versionTag(document) });
   },
 });
@@ -180,11 +180,11 @@ export const listConsumers = route({
   params: logParams,
   query: z.strictObject({ ...consistencyQuery, ...listQuery("consumers", consumerName) }),
   responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
-  async handle({ c, params, query: { limit, cursor, ...options }, visit }) {
+  async handle({ c, params, query: { limit, cursor, ...options }, context }) {
     const after = cursor === undefined ? null : consumerKey(cursor);
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
-    const documents = await consumerDocuments(await visit(), params.log, asked, options);
+    const documents = await consumerDocuments(await context(), params.log, asked, options);
     const consumers = documents.slice(0, limit).map(documentOutput);
     const last = documents.length > limit ? consumers.at(-1) : undefined;
     return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) });
@@ -208,17 +208,17 @@ export const deleteConsumer = route({
   query: deleteQuery,
   headers: versionHeaders.pick({ "if-match": true }),
   responses: { 204: { description: "It is deleted." } },
-  async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, visit }) {
-    const at = await visit();
-    const document = await consumerDocument(at, name, consumer, newest);
+  async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, context }) {
+    const ctx = await context();
+    const document = await consumerDocument(ctx, name, consumer, newest);
     const { version: present } = document;
     if ((expectedVersion(headers) ?? present) !== present)
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
-    const version = await released(at, name, consumer, holder, document);
+    const version = await released(ctx, name, consumer, holder, document);
     const deletion = { kind: "document", name, value: null, expectedVersion: version } as const;
     // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
-    const call = version === present ? at.call : { ...at.call, beganAt: null };
-    await carryOut({ ...at, call }, { ...deletion, key: document.key });
+    const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
+    await carryOut({ ...ctx, call }, { ...deletion, key: document.key });
     return c.body(null, 204);
   },
 });
@@ -228,7 +228,7 @@ export const deleteConsumer = route({
  * force, and a deletion does not check the lease. A release checks it: the leader allows a release only to the holder.
  */
 async function released(
-  at: Visit,
+  ctx: RequestContext,
   name: string,
   consumer: string,
   holder: string | null,
@@ -237,7 +237,7 @@ async function released(
   const { lease, version } = consumerIn(document);
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
-  const outcome = await carryOut(at, { ...release, expectedVersion: version });
+  const outcome = await carryOut(ctx, { ...release, expectedVersion: version });
   // Another client has deleted the consumer meanwhile.
   if (outcome.consumer === null) throw consumerNotFound(name, consumer);
   return outcome.consumer.version;
@@ -245,26 +245,26 @@ async function released(
 
 /** Some of a log's consumers, in the order of their names. Throws the problems of `describeLog`. */
 async function consumerDocuments(
-  visit: Visit,
+  ctx: RequestContext,
   name: string,
   asked: Pick<DocumentsQuery, "prefix" | "after" | "limit">,
   options: Freshness,
 ): Promise<readonly Document[]> {
-  const { index } = await describeLog(visit, name, options, false);
+  const { index } = await describeLog(ctx, name, options, false);
   // The first answer had the requested consistency, and the second one is not older.
-  const answer = await ask(visit, { kind: "documents", name, ...asked }, notOlderThan(index));
+  const answer = await ask(ctx, { kind: "documents", name, ...asked }, notOlderThan(index));
   return found(answer, name).documents;
 }
 
 /** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `describeLog`. */
 async function consumerDocument(
-  visit: Visit,
+  ctx: RequestContext,
   name: string,
   consumer: string,
   options: Freshness,
 ): Promise<Document> {
   const key = consumerKey(consumer);
-  const [document] = await consumerDocuments(visit, name, { prefix: key, after: null, limit: 1 }, options);
+  const [document] = await consumerDocuments(ctx, name, { prefix: key, after: null, limit: 1 }, options);
   // Of all keys that begin with a name, the name itself is the first.
   if (document?.key === key) return document;
   throw consumerNotFound(name, consumer);

@@ -3,7 +3,7 @@ import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { costMs, RateLimiter, tenantQuotaOf } from "../../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import { addressOf, STRANGERS } from "../auth/strangers.ts";
 import type { AppEnv } from "./app-env.ts";
 import type { Sender } from "./held-bytes.ts";

@@ -8,10 +8,10 @@ import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { invalidBody, validated } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import type { Api, Visit } from "../../routing/visit.ts";
+import type { Api, RequestContext } from "../../routing/context.ts";
 import { authorize } from "../auth/auth.ts";
 import type { AppEnv } from "./app-env.ts";
-import { visit } from "./app-env.ts";
+import { contextOf } from "./app-env.ts";
 import { readBody } from "./body.ts";
 import type { Routes } from "./lazy-app.ts";
 import { queryOf, validatedHeaders } from "./request-parts.ts";
@@ -51,8 +51,8 @@ interface Checked<Params, Query, Headers, Body> {
   readonly query: z.output<Query>;
   readonly headers: z.output<Headers>;
   readonly body: z.output<Body>;
-  /** Begins a visit to the cluster, by default within `timeout_ms`. */
-  visit(timeoutMs?: number): Promise<Visit>;
+  /** A new context for calls to the cluster. By default it ends within `timeout_ms`. */
+  context(timeoutMs?: number): Promise<RequestContext>;
 }
 
 /** A query of `timeout_ms` and these parameters. */
@@ -89,7 +89,7 @@ export function route<
         params: params && validated(params, "path", c.req.param()),
         headers: headers && validatedHeaders(c, headers),
         body: body && (await bodyOf(c.req.raw, body)),
-        visit: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => visit(c, api, timeoutMs),
+        context: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => contextOf(c, api, timeoutMs),
       } as Checked<Params, Query, Headers, Body>);
     });
   };

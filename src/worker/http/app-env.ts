@@ -2,8 +2,8 @@ import type { Context } from "hono";
 import type { Limits } from "../../core/log/documents.ts";
 import type { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
+import { type Api, clusterFor, type RequestContext } from "../../routing/context.ts";
 import { placeOf } from "../../routing/regions.ts";
-import { type Api, clusterFor, type Visit } from "../../routing/visit.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./payer.ts";
 
@@ -57,8 +57,8 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
   };
 }
 
-/** Begins a visit that ends within `timeoutMs`. Throws the problem `misconfigured`. */
-export async function visit(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<Visit> {
+/** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
+export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<RequestContext> {
   const call = callOf(c, api.world, timeoutMs);
   return { api, call, cluster: await clusterFor(api, call) };
 }

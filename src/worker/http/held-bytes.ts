@@ -1,7 +1,7 @@
 import { viewOf } from "../../core/log/bytes.ts";
 import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
 import { type Place, SMALL_BYTES } from "./payer.ts";
 

@@ -1,4 +1,4 @@
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import type { Route } from "./api-route.ts";
 import type { LazyApp, Routes } from "./lazy-app.ts";
 

@@ -13,8 +13,8 @@ import type { FoundPage } from "../../protocol/transport/answers.ts";
 import type { Carried, NodeAddress } from "../../protocol/transport/requests.ts";
 import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { failureProblem, limitReached } from "../../routing/attempts.ts";
+import type { RequestContext } from "../../routing/context.ts";
 import { HedgedCalls, hedgeMsOf, keepAliveMsOf } from "../../routing/hedging.ts";
-import type { Visit } from "../../routing/visit.ts";
 import { offeredProtocols } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { keepAlive } from "./keep-alive.ts";
@@ -39,11 +39,11 @@ export function upgradeRequired(detail: string): Problem {
 }
 
 /**
- * A WebSocket to the nearest node of the visit's shard that accepts it. Throws the problems `no-leader`, `account-limit` and
+ * A WebSocket to the nearest node of the context's shard that accepts it. Throws the problems `no-leader`, `account-limit` and
  * `too-many-requests`.
  */
 export async function openSocket(
-  { api, call, cluster: shard }: Visit,
+  { api, call, cluster: shard }: RequestContext,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);
@@ -92,15 +92,15 @@ function nullIfLost(error: unknown): null {
  * Opens a bell, in the Worker: a tail that brings no records, and only tells that there is news after a page. Its socket
  * hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
-export async function openBell(at: Visit, log: string, after: FoundPage): Promise<Bell | null> {
+export async function openBell(ctx: RequestContext, log: string, after: FoundPage): Promise<Bell | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, expiresAt: null };
   const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
-  const socket = (await openSocket(at, opening).catch(nullIfProblem))?.webSocket ?? null;
+  const socket = (await openSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const ringing = new AbortController();
   socket.addEventListener("message", ({ data }) => data === pongText || ringing.abort(data));
-  const stop = keepAlive(socket, keepAliveMsOf(at.call.env), () => ringing.abort("silent"));
+  const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => ringing.abort("silent"));
   for (const event of ["close", "error"] as const) socket.addEventListener(event, () => ringing.abort());
   socket.accept();
   const close = (): void => {

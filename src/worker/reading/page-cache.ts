@@ -10,7 +10,7 @@ import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
-import { type Api, clusterFor, newest } from "../../routing/visit.ts";
+import { type Api, clusterFor, newest } from "../../routing/context.ts";
 import { STRANGERS } from "../auth/strangers.ts";
 import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";

@@ -3,8 +3,8 @@ import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import type { Cluster } from "../../routing/cluster.ts";
+import { type Consistency, found, type RequestContext, renew, waitWithin } from "../../routing/context.ts";
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
-import { type Consistency, found, renew, type Visit, waitWithin } from "../../routing/visit.ts";
 import type { Call } from "../../routing/world.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { callOf } from "../http/app-env.ts";
@@ -30,8 +30,8 @@ export interface Bell {
   close(): void;
 }
 
-/** Opens a bell in the visit's shard. Null: there is none now. */
-export type OpenBell = (at: Visit, log: string, after: FoundPage) => Promise<Bell | null>;
+/** Opens a bell in the context's shard. Null: there is none now. */
+export type OpenBell = (ctx: RequestContext, log: string, after: FoundPage) => Promise<Bell | null>;
 
 /**
  * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no bell.
@@ -44,7 +44,7 @@ const briefMs = 1_000;
  */
 export class PageReader {
   readonly #c: Context<AppEnv>;
-  readonly #at: Visit;
+  readonly #ctx: RequestContext;
   readonly #log: string;
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
@@ -59,14 +59,20 @@ export class PageReader {
   #bell: Bell | null = null;
 
   /** Each page has a call of its own, so the deadline of `at` does not count. */
-  constructor(c: Context<AppEnv>, at: Visit, log: string, options: ReadOptions, openBell: OpenBell) {
+  constructor(
+    c: Context<AppEnv>,
+    ctx: RequestContext,
+    log: string,
+    options: ReadOptions,
+    openBell: OpenBell,
+  ) {
     this.#openBell = openBell;
     this.#c = c;
-    this.#at = at;
+    this.#ctx = ctx;
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
-    this.#shard = at.cluster;
+    this.#shard = ctx.cluster;
   }
 
   /** The shard of the last page. A socket must open there: the page's index and its id of the log mean nothing in other shards. */
@@ -107,10 +113,10 @@ export class PageReader {
 
   async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
     const { timeout_ms, consistency, until } = this.#options;
-    const call = callOf(this.#c, this.#at.api.world, timeout_ms);
+    const call = callOf(this.#c, this.#ctx.api.world, timeout_ms);
     const first = known ?? (await this.#ask(call, from, 0, consistency));
     assertWithin(from, first.page, this.#log);
-    await renew(this.#visit(call), this.#log, first.page.state, true);
+    await renew(this.#context(call), this.#log, first.page.state, true);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire meanwhile.
     const ms = waitWithin(first.page.state, waitMs);
@@ -122,7 +128,7 @@ export class PageReader {
 
   /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */
   async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
-    const { world } = this.#at.api;
+    const { world } = this.#ctx.api;
     const { from: seq, timestamp } = empty.page;
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
@@ -131,8 +137,8 @@ export class PageReader {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
       if (isNews(soon)) return soon;
-      const at = { ...this.#visit({ ...call, deadline: endsAt }), cluster: this.#shard };
-      this.#bell = await this.#openBell(at, this.#log, empty);
+      const ctx = { ...this.#context({ ...call, deadline: endsAt }), cluster: this.#shard };
+      this.#bell = await this.#openBell(ctx, this.#log, empty);
     }
     const rung = this.#bell?.rung;
     if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
@@ -150,8 +156,8 @@ export class PageReader {
     return inNode(endsAt - world.now());
   }
 
-  #visit(call: Call): Visit {
-    return { ...this.#at, call: this.atSameNode(call) };
+  #context(call: Call): RequestContext {
+    return { ...this.#ctx, call: this.atSameNode(call) };
   }
 
   /** Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`, or earlier. */
@@ -162,11 +168,11 @@ export class PageReader {
     consistency: Consistency["consistency"],
   ): Promise<FoundPage> {
     const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null, onlyPublic } = this.#options;
-    const { world, shards } = this.#at.api;
+    const { world, shards } = this.#ctx.api;
     const minIndex = toIndex(this.#seenIndex);
     const range = { from, until, recordsMax, bytesMax };
     const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
-    const answer = await shards.query(this.atSameNode(call), this.#at.cluster, this.#log, () => {
+    const answer = await shards.query(this.atSameNode(call), this.#ctx.cluster, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });

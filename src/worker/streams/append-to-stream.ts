@@ -5,7 +5,7 @@ import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { carryOut } from "../../routing/visit.ts";
+import { carryOut } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
@@ -57,7 +57,7 @@ export const appendToStream = route({
       content: problemContent,
     },
   },
-  async handle({ c, api, params: { path: name }, headers, visit }) {
+  async handle({ c, api, params: { path: name }, headers, context }) {
     const producer = producerOf(headers);
     const body = await readMessages(c.req.raw);
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
@@ -65,7 +65,7 @@ export const appendToStream = route({
     if (body.length === 0) {
       if (!closes) throw new Problem("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;
-      const { tail, state } = await carryOut(await visit(), close, writeRefusal);
+      const { tail, state } = await carryOut(await context(), close, writeRefusal);
       return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
     }
     const contentType = contentTypeOf(c.req.raw.headers);
@@ -73,7 +73,7 @@ export const appendToStream = route({
     const batch = toBatch(toRecords(body, contentType));
     if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
-    const { call, cluster } = await visit();
+    const { call, cluster } = await context();
     const outcome = await api.shards.command(call, cluster, command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.

@@ -13,7 +13,7 @@ import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { recordsOf } from "../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../protocol/records/record-input.ts";
-import { ask, carryOut, newest, type Visit } from "../../routing/visit.ts";
+import { ask, carryOut, newest, type RequestContext } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { purge } from "../reading/page-cache.ts";
 import { headersTold } from "./header-docs.ts";
@@ -67,24 +67,24 @@ export const createStream = route({
       content: problemContent,
     },
   },
-  async handle({ c, params: { path: name }, headers, grant, visit }) {
+  async handle({ c, params: { path: name }, headers, grant, context }) {
     const expiry = expiryOf(headers);
     const wish = forkWishOf(headers, (path) => sourceName(c, path));
     const given = contentTypeOf(c.req.raw.headers);
     if (wish !== null) assertMayFork(grant, wish.sourceName);
     const body = await readMessages(c.req.raw);
-    const at = await visit();
+    const ctx = await context();
     // If a fork has no source, the leader reports that.
-    const source = given === null && wish !== null ? await stateOf(at, wish.sourceName) : null;
+    const source = given === null && wish !== null ? await stateOf(ctx, wish.sourceName) : null;
     const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
     const records = toRecords(body, contentType);
-    const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(at, contentType, wish);
+    const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(ctx, contentType, wish);
     const settings = { ...plainSettings, ...expiry, contentType };
     const { "stream-closed": closed } = headers;
     const batch = toBatch([...first, ...records]);
     const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
-    const { fresh, tail, state } = await carryOut(at, command, creationRefusal).catch((error: unknown) =>
-      explainExisting(at, command, error),
+    const { fresh, tail, state } = await carryOut(ctx, command, creationRefusal).catch((error: unknown) =>
+      explainExisting(ctx, command, error),
     );
     return c.body(null, fresh ? 201 : 200, {
       ...endHeaders(tail, state.closed),
@@ -102,8 +102,8 @@ export const deleteStream = route({
   params: streamParams,
   query: null,
   responses: { 204: { description: "The stream is deleted." } },
-  async handle({ c, params, visit }) {
-    await carryOut(await visit(), { kind: "delete", name: params.path });
+  async handle({ c, params, context }) {
+    await carryOut(await context(), { kind: "delete", name: params.path });
     purge(c, params.path);
     return c.body(null, 204);
   },
@@ -150,7 +150,7 @@ const nowhere = Number.MAX_SAFE_INTEGER;
  * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
  * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
  */
-async function forked(visit: Visit, contentType: string | null, { byte, ...wish }: ForkWish) {
+async function forked(ctx: RequestContext, contentType: string | null, { byte, ...wish }: ForkWish) {
   const { sourceName, anchor } = wish;
   const subOffset = wish.subOffset + byte;
   const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...wish, subOffset, at }, first });
@@ -158,32 +158,32 @@ async function forked(visit: Visit, contentType: string | null, { byte, ...wish 
   if (anchor === null) return cut(nowhere);
   // JSON has no offsets within a record, because its sub-offset counts messages.
   if (contentType === JSON_TYPE) return cut(byte > 0 ? nowhere : Math.min(nowhere, anchor + subOffset));
-  const record = await recordAt(visit, sourceName, anchor);
+  const record = await recordAt(ctx, sourceName, anchor);
   if (record === null || record.length < subOffset) return cut(nowhere);
   return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
 }
 
 /** The state of a stream; null if there is no such stream. */
-async function stateOf(visit: Visit, name: string): Promise<LogState | null> {
-  const { result } = await ask(visit, { kind: "describe", name }, newest);
+async function stateOf(ctx: RequestContext, name: string): Promise<LogState | null> {
+  const { result } = await ask(ctx, { kind: "describe", name }, newest);
   return result.kind === "description" ? result.state : null;
 }
 
 /** The bytes of a record of the source; null if it has no record there. */
-async function recordAt(visit: Visit, name: string, seq: number): Promise<Uint8Array | null> {
+async function recordAt(ctx: RequestContext, name: string, seq: number): Promise<Uint8Array | null> {
   const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
-  const { result } = await ask(visit, query, newest);
+  const { result } = await ask(ctx, query, newest);
   if (result.kind !== "page" || result.from !== seq) return null;
   const [placed] = recordsOf(result);
   return placed?.record.value ?? null;
 }
 
 /** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
-async function explainExisting(visit: Visit, command: CreateCommand, error: unknown): Promise<never> {
+async function explainExisting(ctx: RequestContext, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
   // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
-  const state = await stateOf(visit, command.name).catch(() => null);
+  const state = await stateOf(ctx, command.name).catch(() => null);
   if (state === null) throw error;
   const differing = differences(command, state);
   const detail = `The stream ${command.name} exists with other settings: ${differing.join("; ")}.`;

@@ -3,7 +3,7 @@ import type { LogId } from "../../core/log/types.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
-import { lastsWithin } from "../../routing/visit.ts";
+import { lastsWithin } from "../../routing/context.ts";
 import type { World } from "../../routing/world.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { paidBody, paidPages } from "../http/payer.ts";

@@ -4,7 +4,7 @@ import { parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
-import { describeLog, newest } from "../../routing/visit.ts";
+import { describeLog, newest } from "../../routing/context.ts";
 import { credentialOfFollower } from "../auth/credential.ts";
 import { authorizeReader } from "../auth/strangers.ts";
 import { route } from "../http/api-route.ts";
@@ -91,14 +91,14 @@ export const readStream = route({
     },
   },
   schemas: { StreamControl: controlOutput },
-  async handle({ c, api, params, query, grant: { expiresAt }, visit }) {
+  async handle({ c, api, params, query, grant: { expiresAt }, context }) {
     const { offset: given, live, cursor = null } = query;
     if (live !== undefined && given === undefined)
       throw invalidParameter("query", "offset", "is needed with live");
     const start = given ?? beginning;
     const { world } = api;
     const request = { start, cursor, world, expiresAt };
-    const direct = async () => new PageReader(c, await visit(), params.path, pages, openBell);
+    const direct = async () => new PageReader(c, await context(), params.path, pages, openBell);
     const cached = () => new CachedReader(c, api, params.path, pages, openBell);
     const isStranger = c.get("refusal") !== undefined;
     // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
@@ -152,8 +152,8 @@ export const headStream = route({
       headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
     },
   },
-  async handle({ c, params, visit }) {
-    const { tail, state } = (await describeLog(await visit(), params.path, newest, false)).log;
+  async handle({ c, params, context }) {
+    const { tail, state } = (await describeLog(await context(), params.path, newest, false)).log;
     return c.body(null, 200, {
       ...endHeaders(tail, state.closed),
       ...(state.ttlSeconds !== null && { "Stream-TTL": String(state.ttlSeconds) }),

@@ -3,7 +3,7 @@ import type { ProblemOutput } from "../../protocol/http/openapi.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { problemCode } from "../../protocol/subscriptions/refusal.ts";
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { crossOrigin, type OpenFace, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import type { LazyApp } from "../http/lazy-app.ts";

@@ -20,13 +20,13 @@ import { claimsOf, payerOf } from "../../protocol/subscriptions/tokens.ts";
 import { askDispatcher, clockAheadMs, dispatcherPaths } from "../../protocol/transport/dispatcher.ts";
 import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
+import type { Api } from "../../routing/context.ts";
 import { dispatchersOf } from "../../routing/jurisdiction.ts";
 import { backingOf, Store } from "../../routing/subscription-store.ts";
-import type { Api } from "../../routing/visit.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
 import { credentialInHeader } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { callOf, visit } from "../http/app-env.ts";
+import { callOf, contextOf } from "../http/app-env.ts";
 import { readBody } from "../http/body.ts";
 
 /** How long an operation may take, ms: it reads and writes, and may repeat both. */
@@ -51,7 +51,7 @@ export async function operate(
   operation: Operation,
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
-  const { call, cluster } = await visit(c, api, TIMEOUT_MS);
+  const { call, cluster } = await contextOf(c, api, TIMEOUT_MS);
   const dispatchers = dispatchersOf(c.env);
   const aheadMs = isChange(operation)
     ? await readFromDispatcher("clock", clockAheadMs(dispatchers, cluster, api.world.now))
@@ -218,7 +218,7 @@ export class KnownKeys {
   }
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
-    const { cluster } = await visit(c, this.#api, TIMEOUT_MS);
+    const { cluster } = await contextOf(c, this.#api, TIMEOUT_MS);
     const dispatchers = dispatchersOf(c.env);
     const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.keys, null, TIMEOUT_MS);
     if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} gives no keys`);

@@ -20,7 +20,7 @@ import {
 } from "../../protocol/subscriptions/output.ts";
 import { notFound, Refusal } from "../../protocol/subscriptions/refusal.ts";
 import { listedOf, subscriptionOf } from "../../protocol/subscriptions/view.ts";
-import type { Api } from "../../routing/visit.ts";
+import type { Api } from "../../routing/context.ts";
 import { assertConfigured } from "../auth/auth.ts";
 import { json, type Route } from "../http/api-route.ts";
 import type { AppEnv } from "../http/app-env.ts";

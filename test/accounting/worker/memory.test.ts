@@ -4,7 +4,7 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { createApi } from "../../../src/routing/visit.ts";
+import { createApi } from "../../../src/routing/context.ts";
 import { StandInCache } from "../../../src/tools/strict/cache.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { SMALL_BYTES } from "../../../src/worker/http/payer.ts";

@@ -1,8 +1,8 @@
 /** A Worker whose objects say where they start, and whose variable `JURISDICTION` a request can replace. */
 
 import type { Env } from "../../../src/protocol/platform/env.ts";
+import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
-import { createApi } from "../../../src/routing/visit.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 

@@ -9,7 +9,7 @@ import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { type Index, toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { QueryRequest } from "../../../src/protocol/transport/requests.ts";
-import type { Visit } from "../../../src/routing/visit.ts";
+import type { RequestContext } from "../../../src/routing/context.ts";
 import { BackupSource } from "../../../src/worker/api/cluster/backup-source.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
 import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
@@ -36,7 +36,7 @@ export async function backUp(
     router: { query },
     world: { now: () => 5_000 },
   };
-  const source = new BackupSource(() => ({ api, cluster }) as unknown as Visit);
+  const source = new BackupSource(() => ({ api, cluster }) as unknown as RequestContext);
   const first = await source.firstAfter(after);
   const parts: Uint8Array[] = [];
   for await (const part of source.partsAfter(after, first, { since: 1 })) parts.push(part);

@@ -2,7 +2,7 @@ import type { Appended } from "../../../src/core/log/outcome.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Batch, Command } from "../../../src/core/log/types.ts";
 import { Problem } from "../../../src/protocol/http/problem.ts";
-import { newest, notOlderThan } from "../../../src/routing/visit.ts";
+import { newest, notOlderThan } from "../../../src/routing/context.ts";
 import { require } from "../checks/finding.ts";
 import type { Histories, LogHistory, OpenAppend } from "../clients/history.ts";
 import { encodeBatch, recordsIn } from "../clients/payload.ts";

@@ -6,8 +6,6 @@ import type { Reply } from "../../../src/protocol/transport/requests.ts";
 import { noticing } from "../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { clusterOf } from "../../../src/routing/cluster.ts";
-import { places } from "../../../src/routing/regions.ts";
-import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import {
   type Api,
   ask,
@@ -16,8 +14,10 @@ import {
   type Freshness,
   inEachShard,
   newest,
-  type Visit,
-} from "../../../src/routing/visit.ts";
+  type RequestContext,
+} from "../../../src/routing/context.ts";
+import { places } from "../../../src/routing/regions.ts";
+import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";
 import { Finding } from "../checks/finding.ts";
 import { listQuery } from "./answers.ts";
@@ -53,18 +53,18 @@ export class Isolate {
   }
 
   query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
-    return this.#attempt((visit) => ask(visit, query, fresh), "waitMs" in query ? query.waitMs : 0);
+    return this.#attempt((ctx) => ask(ctx, query, fresh), "waitMs" in query ? query.waitMs : 0);
   }
 
   /** The names of the logs of all shards. */
   list(): Promise<readonly string[] | Problem> {
-    return this.#attempt(async (visit) => {
-      const answers = await inEachShard(visit, (shard) => askShard(shard, listQuery, newest));
+    return this.#attempt(async (ctx) => {
+      const answers = await inEachShard(ctx, (shard) => askShard(shard, listQuery, newest));
       return answers.flatMap(({ result }) => result.names);
     });
   }
 
-  async #attempt<T>(work: (visit: Visit) => Promise<T>, waitMs = 0): Promise<T | Problem> {
+  async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | Problem> {
     const { scheduler, random, plan, marks, timeoutMs, healed } = this.#world;
     const call: Call = {
       env: { ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { clusterProblems, logProblems, sessionProblems } from "../../../src/protocol/http/problem-table.ts";
-import type { Api } from "../../../src/routing/visit.ts";
+import type { Api } from "../../../src/routing/context.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 
 type Paths = Readonly<

@@ -5,7 +5,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { ownCluster } from "../../../src/routing/cluster.ts";
-import { createApi } from "../../../src/routing/visit.ts";
+import { createApi } from "../../../src/routing/context.ts";
 import type { AppEnv } from "../../../src/worker/http/app-env.ts";
 import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
 import { expectDocumented } from "./documented-problems.ts";

@@ -6,7 +6,7 @@ import { framed } from "../../../scripts/bench/framed.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
-import { createApi } from "../../../src/routing/visit.ts";
+import { createApi } from "../../../src/routing/context.ts";
 import { RESTORE_BODY_BYTES_MAX } from "../../../src/worker/api/cluster/restore.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { FakeNodes } from "./fake-nodes.ts";

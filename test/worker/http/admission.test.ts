@@ -2,7 +2,7 @@ import { Context } from "hono";
 import { SignJWT } from "jose";
 import { describe, expect, test, vi } from "vitest";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { createApi } from "../../../src/routing/visit.ts";
+import { createApi } from "../../../src/routing/context.ts";
 import type { World } from "../../../src/routing/world.ts";
 import { STRANGERS } from "../../../src/worker/auth/strangers.ts";
 import { Admission } from "../../../src/worker/http/admission.ts";

@@ -3,7 +3,13 @@ import { decodeLogEntry } from "../../../core/log/entry-codec.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
 import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
 import type { QueryAnswer, Rows } from "../../../protocol/transport/requests.ts";
-import { askShard, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import {
+  askShard,
+  type Freshness,
+  newest,
+  notOlderThan,
+  type RequestContext,
+} from "../../../routing/context.ts";
 
 /** The most rows of one part. */
 export const partLimits = { bytesMax: 1_048_576, countMax: 5_000 };
@@ -24,7 +30,7 @@ export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly 
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
-  protected readonly context: () => Visit;
+  protected readonly context: () => RequestContext;
   protected queries = 0;
   /**
    * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
@@ -32,7 +38,7 @@ export class BackupSource {
    */
   protected endMin = 0;
 
-  constructor(context: () => Visit) {
+  constructor(context: () => RequestContext) {
     this.context = context;
   }
 

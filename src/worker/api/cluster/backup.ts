@@ -6,7 +6,7 @@ import { naturalParameter, shardQuery } from "../../../protocol/http/parameters.
 import { Problem } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { Visit } from "../../../routing/visit.ts";
+import type { RequestContext } from "../../../routing/context.ts";
 import { binary, queryWith, route } from "../../http/api-route.ts";
 import { callOf } from "../../http/app-env.ts";
 import { streamOf } from "../../reading/page-response.ts";
@@ -43,14 +43,14 @@ export const backupCluster = route({
       content: { [backupType]: binary() },
     },
   },
-  async handle({ c, api, query, visit }) {
+  async handle({ c, api, query, context }) {
     const after = toIndex(query.after);
     const isSalvage = query.salvage === "true";
-    const at = await visit();
+    const ctx = await context();
     const cluster = isSalvage
-      ? await shardWith(at, query.shard)
-      : (await reachShard(at, query.shard)).cluster;
-    const inShard = (): Visit => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
+      ? await shardWith(ctx, query.shard)
+      : (await reachShard(ctx, query.shard)).cluster;
+    const inShard = (): RequestContext => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
     const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
     const first = await source.firstAfter(after);
     if (after > first.index)
@@ -73,7 +73,7 @@ export const backupCluster = route({
  * keep the time of that log's creation. Each shard has this log, so that no backup of a shard needs another shard.
  * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
  */
-async function firstBackupAt({ api, call, cluster }: Visit): Promise<number> {
+async function firstBackupAt({ api, call, cluster }: RequestContext): Promise<number> {
   try {
     const outcome = await api.router.command(call, cluster, createCommand(BACKUPS_LOG));
     return isRefused(outcome) ? 0 : outcome.state.createdAt;

@@ -6,12 +6,12 @@ import * as z from "../../../protocol/http/zod.ts";
 import { isLocal } from "../../../protocol/platform/env.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
+import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { membersFound, statusOf } from "../../../routing/survey.ts";
-import { askShard, leftMs, newest, type Visit } from "../../../routing/visit.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, type Route, route } from "../../http/api-route.ts";
-import { visit } from "../../http/app-env.ts";
+import { contextOf } from "../../http/app-env.ts";
 import { queryOf } from "../../http/request-parts.ts";
 import { reachShard, surveyShard } from "./surveys.ts";
 
@@ -41,8 +41,8 @@ export const transferLeadership = route({
   query: queryWith(shardQuery),
   body: leaderInput,
   responses: { 200: json("It leads.", leaderOutput) },
-  handle: async ({ c, query, body, visit }) =>
-    c.json(await transfer(await reachShard(await visit(), query.shard), body.node)),
+  handle: async ({ c, query, body, context }) =>
+    c.json(await transfer(await reachShard(await context(), query.shard), body.node)),
 });
 
 /**
@@ -50,20 +50,24 @@ export const transferLeadership = route({
  * attempts, because a member that takes over and fails costs an election each time. Throws the problem `transfer-failed`,
  * and the problems of `Router.toLeader`.
  */
-async function transfer(at: Visit, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
-  const { api, call, cluster } = at;
+async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
+  const { api, call, cluster } = ctx;
   const { router, world } = api;
   const patienceMs = Number(call.env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
     await router.toLeader(call, cluster, { kind: "transfer", to });
-    const term = await termLed(at, to, Math.min(world.now() + patienceMs, call.deadline));
+    const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
   throw new Problem("transfer-failed", `Node ${to} did not become the leader.`);
 }
 
 /** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
-async function termLed({ api, call, cluster }: Visit, id: NodeId, until: number): Promise<Term | null> {
+async function termLed(
+  { api, call, cluster }: RequestContext,
+  id: NodeId,
+  until: number,
+): Promise<Term | null> {
   const { world, roster } = api;
   while (world.now() < until) {
     const member = roster.present(cluster).members.find((candidate) => candidate.id === id);
@@ -89,17 +93,17 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     await authorize(c, "admin", "");
     const { id } = validated(params, "path", c.req.param());
     const { shard, erase } = validated(query, "query", queryOf(c));
-    const at = await reachShard(await visit(c, api, TIMEOUT_MS), shard);
-    if (id === "leader") await keepAwake(at);
-    const seen = await surveyShard(at);
+    const ctx = await reachShard(await contextOf(c, api, TIMEOUT_MS), shard);
+    if (id === "leader") await keepAwake(ctx);
+    const seen = await surveyShard(ctx);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
-    const member = membersFound(seen, at.cluster).find((candidate) => candidate.id === node);
-    if (member === undefined) throw nodeNotFound(at.cluster.name, node);
-    await at.call.nodes.abort(member, erase !== undefined);
+    const member = membersFound(seen, ctx.cluster).find((candidate) => candidate.id === node);
+    if (member === undefined) throw nodeNotFound(ctx.cluster.name, node);
+    await ctx.call.nodes.abort(member, erase !== undefined);
     if (id !== "leader" || seen.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);
-    const { identity, currentTerm: term } = await successor(at, seen.leader.currentTerm);
+    const { identity, currentTerm: term } = await successor(ctx, seen.leader.currentTerm);
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
     // The line end puts the next prompt of a terminal on a line of its own.
     const told = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
@@ -108,17 +112,17 @@ export const abortNode: Route = (routes, api, { method, path }) => {
 };
 
 /** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
-async function keepAwake(at: Visit): Promise<void> {
+async function keepAwake(ctx: RequestContext): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
-  for (let asked = 0; asked < 2; asked += 1) await askShard(at, query, newest);
+  for (let asked = 0; asked < 2; asked += 1) await askShard(ctx, query, newest);
 }
 
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
-async function successor(at: Visit, term: Term): Promise<Status> {
-  while (leftMs(at) > 0) {
-    const { leader } = await surveyShard(at);
+async function successor(ctx: RequestContext, term: Term): Promise<Status> {
+  while (leftMs(ctx) > 0) {
+    const { leader } = await surveyShard(ctx);
     if (leader !== null && leader.currentTerm > term) return leader;
-    await at.api.world.sleep(pollMs);
+    await ctx.api.world.sleep(pollMs);
   }
   throw new Problem("no-leader", "The leader crashed, and there is no other yet.");
 }

@@ -7,10 +7,10 @@ import * as z from "../../../protocol/http/zod.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { type Cluster, inIdentity, NODES_MAX } from "../../../routing/cluster.ts";
+import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { assertWithin } from "../../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { regions } from "../../../routing/regions.ts";
-import { leftMs, type Visit } from "../../../routing/visit.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { reachShard } from "./surveys.ts";
@@ -77,7 +77,7 @@ export const changeMembers = route({
   query: queryWith(shardQuery),
   body: membersInput,
   responses,
-  handle: async ({ query, body, visit }) => change(await reachShard(await visit(), query.shard), body),
+  handle: async ({ query, body, context }) => change(await reachShard(await context(), query.shard), body),
 });
 
 /** The pause between two attempts to change the members, ms. */
@@ -86,18 +86,18 @@ const retryMs = 50;
 type AskedChange = z.infer<typeof membersInput>;
 
 /** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
-async function change(at: Visit, asked: AskedChange): Promise<Response> {
+async function change(ctx: RequestContext, asked: AskedChange): Promise<Response> {
   const places = asked.add.map(({ region }) => region);
-  assertWithin(at.call.env, places, "The body", "invalid-body");
+  assertWithin(ctx.call.env, places, "The body", "invalid-body");
   for (;;) {
-    const { answer, added } = await attempt(at, asked);
+    const { answer, added } = await attempt(ctx, asked);
     if (answer.kind === "members") {
       const configuration = configurationOf(answer);
       const output: z.infer<typeof membersOutput> = { configuration, added };
       return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
     }
-    if (leftMs(at) <= retryMs || !passes(answer, asked)) throw refusalProblem(at.cluster, asked, answer);
-    await at.api.world.sleep(retryMs);
+    if (leftMs(ctx) <= retryMs || !passes(answer, asked)) throw refusalProblem(ctx.cluster, asked, answer);
+    await ctx.api.world.sleep(retryMs);
   }
 }
 
@@ -107,10 +107,10 @@ async function change(at: Visit, asked: AskedChange): Promise<Response> {
  * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
  */
 async function attempt(
-  at: Visit,
+  ctx: RequestContext,
   asked: AskedChange,
 ): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
-  const { api, call, cluster } = at;
+  const { api, call, cluster } = ctx;
   const send = (change: MembersChange) => api.router.toLeader(call, cluster, { kind: "members", change });
   const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
   // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
@@ -121,7 +121,11 @@ async function attempt(
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const shard = api.roster.exact(cluster);
-  const add = await reachingAll(leftMs(at), setUpEach({ ...at, cluster: shard }, before, asked), incomplete);
+  const add = await reachingAll(
+    leftMs(ctx),
+    setUpEach({ ...ctx, cluster: shard }, before, asked),
+    incomplete,
+  );
   await leaveSigns(call.nodes, shard, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
@@ -142,7 +146,7 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
  * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
  */
 async function setUpEach(
-  { call: { nodes }, cluster: { name: cluster, regions, shards } }: Visit,
+  { call: { nodes }, cluster: { name: cluster, regions, shards } }: RequestContext,
   { configuration, configurationIndex }: MembersRefused,
   { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {

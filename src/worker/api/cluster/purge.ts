@@ -3,8 +3,8 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { reachingAll } from "../../../routing/bootstrap.ts";
 import { clusterOf } from "../../../routing/cluster.ts";
+import { leftMs } from "../../../routing/context.ts";
 import * as purging from "../../../routing/purge.ts";
-import { leftMs } from "../../../routing/visit.ts";
 import { json, route } from "../../http/api-route.ts";
 
 const purgeInput = z
@@ -31,14 +31,16 @@ export const purgeCluster = route({
   problems: ["cluster-in-use", "cluster-incomplete"],
   body: purgeInput,
   responses: { 200: json("Nothing is left of it.", purgeOutput) },
-  async handle({ c, body: { name }, visit }) {
-    const at = await visit();
-    if (name === at.cluster.name)
+  async handle({ c, body: { name }, context }) {
+    const ctx = await context();
+    if (name === ctx.cluster.name)
       throw new Problem(
         "cluster-in-use",
         `${name} is the cluster that this Worker serves. Nothing was erased.`,
       );
-    const purged = purging.purgeCluster(at.call, clusterOf(name, at.cluster.regions));
-    return c.json(await reachingAll(leftMs(at), purged, `Not all of ${name} is erased yet. Purge it again.`));
+    const purged = purging.purgeCluster(ctx.call, clusterOf(name, ctx.cluster.regions));
+    return c.json(
+      await reachingAll(leftMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
+    );
   },
 });

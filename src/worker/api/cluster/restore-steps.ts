@@ -1,8 +1,8 @@
 import { isRefused } from "../../../core/log/outcome.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
+import { carryOut, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
-import { carryOut, leftMs, type Visit } from "../../../routing/visit.ts";
 
 /** The most turns of one request, and the most calls of a turn. A Worker may make only 1,000 calls. */
 const [turnsMax, callsMax] = [32, 16];
@@ -11,17 +11,17 @@ const [turnsMax, callsMax] = [32, 16];
  * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else at least one. Some
  * later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
-export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Promise<number> {
-  const hasSeveralShards = (): boolean => (at.api.roster.shards(at.cluster)?.length ?? 1) > 1;
+export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
+  const hasSeveralShards = (): boolean => (ctx.api.roster.shards(ctx.cluster)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
-  if (hasSeveralShards()) return inTurns(at, steps);
+  if (hasSeveralShards()) return inTurns(ctx, steps);
   // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.
   try {
-    if ((await sendToShard(at, steps)).length === 0) return steps.length;
+    if ((await sendToShard(ctx, steps)).length === 0) return steps.length;
   } catch (error) {
     if (!hasSeveralShards()) throw error;
   }
-  return inTurns(at, steps);
+  return inTurns(ctx, steps);
 }
 
 /**
@@ -29,22 +29,22 @@ export async function takeSteps(at: Visit, steps: readonly RestoreCommand[]): Pr
  * fork begins after all earlier steps of its source, and before all later ones. No turn begins in the second half of the time,
  * unless no step is done.
  */
-async function inTurns(at: Visit, steps: readonly RestoreCommand[]): Promise<number> {
-  const halfMs = leftMs(at) / 2;
+async function inTurns(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
+  const halfMs = leftMs(ctx) / 2;
   let left = steps;
   let tried: RestoreCommand | undefined;
   for (let turn = 1; left[0] !== undefined; turn += 1) {
     const alone = left.findIndex(needsAlias);
     // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale.
     if (alone === 0 || left[0] === tried) {
-      await carryOut(at, left[0]);
+      await carryOut(ctx, left[0]);
       left = left.slice(1);
     } else {
       tried = left[0];
       const end = alone === -1 ? left.length : alone;
-      left = [...(await sendToHolders(at, left.slice(0, end))), ...left.slice(end)];
+      left = [...(await sendToHolders(ctx, left.slice(0, end))), ...left.slice(end)];
     }
-    if (left[0] !== steps[0] && (turn >= turnsMax || leftMs(at) < halfMs)) break;
+    if (left[0] !== steps[0] && (turn >= turnsMax || leftMs(ctx) < halfMs)) break;
   }
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
@@ -57,10 +57,10 @@ const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" 
  * call carries one slot, which must be true of all its logs: the shard checks only that slot, and may create the logs there.
  */
 async function sendToHolders(
-  at: Visit,
+  ctx: RequestContext,
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
-  const { api, call, cluster } = at;
+  const { api, call, cluster } = ctx;
   const holderOf = ({ name }: RestoreCommand) => api.shards.holder(cluster, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
     if (own[0] === undefined || order >= callsMax) return own;
@@ -80,11 +80,11 @@ async function sendToHolders(
 }
 
 /**
- * Sends steps to the leader of the visit's shard, which stops at the first refusal. Returns the steps from there on, if another
+ * Sends steps to the leader of the context's shard, which stops at the first refusal. Returns the steps from there on, if another
  * shard may have that log: its name has an alias.
  */
 async function sendToShard(
-  { api, call, cluster }: Visit,
+  { api, call, cluster }: RequestContext,
   commands: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
   const { answers } = await api.router.toLeader(call, cluster, { kind: "commands", commands });

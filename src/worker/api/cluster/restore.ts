@@ -54,11 +54,11 @@ export const restoreLogs = route({
     ),
     204: { description: "All steps are done." },
   },
-  async handle({ c, grant, visit }) {
+  async handle({ c, grant, context }) {
     const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
     for (const { name, step } of commands)
       if (step.kind === "finish" && step.state.isPublic) assertAllowed(grant, "read", name);
-    const done = await takeSteps(await visit(), commands);
+    const done = await takeSteps(await context(), commands);
     return done === commands.length ? c.body(null, 204) : c.json({ done });
   },
 });

@@ -8,7 +8,7 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
 import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
-import { type Freshness, newest } from "../../../routing/visit.ts";
+import { type Freshness, newest } from "../../../routing/context.ts";
 import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
@@ -147,10 +147,10 @@ export class SalvageSource extends BackupSource {
   }
 
   #endWithoutLeader(): Promise<number> {
-    const at = this.context();
-    const voters = this.#survivor === null ? at.cluster.members : votersIn(this.#survivor.configuration);
+    const ctx = this.context();
+    const voters = this.#survivor === null ? ctx.cluster.members : votersIn(this.#survivor.configuration);
     const possible = possibleSplits(voters.map(({ region }) => region));
     const splits = new Map([...possible, ...(this.#last?.splits ?? [])].map((split) => [split.at, split]));
-    return endOfSlots(at, this.#firstSlots, [...splits.values()]);
+    return endOfSlots(ctx, this.#firstSlots, [...splits.values()]);
   }
 }

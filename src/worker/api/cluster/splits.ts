@@ -4,8 +4,8 @@ import { shardId } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/requests.ts";
+import type { RequestContext } from "../../../routing/context.ts";
 import type { Survey } from "../../../routing/survey.ts";
-import type { Visit } from "../../../routing/visit.ts";
 import { json, route } from "../../http/api-route.ts";
 import { reachShard } from "./surveys.ts";
 
@@ -24,9 +24,9 @@ export const splitShard = route({
   responses: {
     202: json("The split is planned. It goes on by itself, and shows in the status.", splitOutput),
   },
-  async handle({ c, params, visit }) {
-    const at = await reachShard(await visit(), params.shard);
-    return c.json(await send(at, {}), 202);
+  async handle({ c, params, context }) {
+    const ctx = await reachShard(await context(), params.shard);
+    return c.json(await send(ctx, {}), 202);
   },
 });
 
@@ -40,9 +40,9 @@ export const cancelSplit = route({
   responses: {
     204: { description: "It is cancelled, and the shard keeps all its logs." },
   },
-  async handle({ c, params, visit }) {
-    const at = await reachShard(await visit(), params.shard);
-    await send(at, { cancel: firstSlotOf(`~${params.into}`) });
+  async handle({ c, params, context }) {
+    const ctx = await reachShard(await context(), params.shard);
+    await send(ctx, { cancel: firstSlotOf(`~${params.into}`) });
     return c.body(null, 204);
   },
 });
@@ -58,7 +58,7 @@ const refusals: Readonly<Record<SplitRefusal, string>> = {
 
 /** Throws the problem `split-refused`, and those of `Router.toLeader`. */
 async function send(
-  { api, call, cluster }: Visit,
+  { api, call, cluster }: RequestContext,
   asked: Omit<SplitRequest, "kind">,
 ): Promise<z.infer<typeof splitOutput>> {
   const request: SplitRequest = { kind: "split", ...asked };

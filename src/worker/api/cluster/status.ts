@@ -7,10 +7,10 @@ import { accountLimits, describeLimit } from "../../../protocol/transport/accoun
 import { delaysIn } from "../../../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
+import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { dispatchersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type Survey } from "../../../routing/survey.ts";
-import { leftMs, type Visit } from "../../../routing/visit.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
@@ -26,14 +26,14 @@ type StatusOutput = z.infer<typeof statusOutput>;
  * Asks all members of the shard with this id, or else of all shards. Throws the problems `shard-not-found` and
  * `cluster-not-found`.
  */
-async function statusOf(given: Visit, id: string | undefined): Promise<StatusOutput> {
+async function statusOf(given: RequestContext, id: string | undefined): Promise<StatusOutput> {
   // An operator asks most often while a region hangs.
   const graceMs = 1.5 * hedgeMsOf(given.call.env);
-  const at = { ...given, call: { ...given.call, graceMs } };
-  const { api, call, cluster } = at;
+  const ctx = { ...given, call: { ...given.call, graceMs } };
+  const { api, call, cluster } = ctx;
   const [surveyed, delays] = await Promise.all([
-    id === undefined ? surveyShards(at) : surveyOnly(at, id),
-    delaysIn(dispatchersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(at))),
+    id === undefined ? surveyShards(ctx) : surveyOnly(ctx, id),
+    delaysIn(dispatchersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
   ]);
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;
@@ -57,8 +57,8 @@ async function statusOf(given: Visit, id: string | undefined): Promise<StatusOut
   };
 }
 
-async function surveyOnly(at: Visit, id: string): Promise<readonly [Surveyed]> {
-  const there = await reachShard(at, id);
+async function surveyOnly(ctx: RequestContext, id: string): Promise<readonly [Surveyed]> {
+  const there = await reachShard(ctx, id);
   return [{ shard: there.cluster, seen: await surveyShard(there) }];
 }
 
@@ -367,5 +367,5 @@ export const clusterStatus = route({
     }),
   }),
   responses: { 200: json("Its status.", statusOutput) },
-  handle: async ({ c, query, visit }) => c.json(await statusOf(await visit(), query.shard)),
+  handle: async ({ c, query, context }) => c.json(await statusOf(await context(), query.shard)),
 });

@@ -4,8 +4,8 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { type Cluster, shardsOf } from "../../../routing/cluster.ts";
+import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { membersFound, type Survey } from "../../../routing/survey.ts";
-import { askShard, leftMs, newest, type Visit } from "../../../routing/visit.ts";
 
 /** A shard, and what its nodes report. */
 export interface Surveyed {
@@ -18,8 +18,12 @@ const birth = { asksMax: 4, pauseMs: 200 };
 /** A survey asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
 
-/** Asks the members of the visit's shard, and learns the shards from each answer at once. Then it calls `heard`. */
-function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: () => void): Promise<Survey> {
+/** Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls `heard`. */
+function askMembers(
+  { api, call, cluster }: RequestContext,
+  timeoutMs: number,
+  heard?: () => void,
+): Promise<Survey> {
   return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
     api.roster.learnShards(cluster, identity.shards ?? 1, cuts);
     heard?.();
@@ -27,17 +31,17 @@ function askMembers({ api, call, cluster }: Visit, timeoutMs: number, heard?: ()
 }
 
 /**
- * Asks the members of the visit's shard for their status until the call's time is over. It begins with the members that this
+ * Asks the members of the context's shard for their status until the call's time is over. It begins with the members that this
  * isolate knows. If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics
  * would say "no leader" until the next append. `heard` is called after each answer.
  */
-export async function surveyShard(at: Visit, heard?: () => void): Promise<Survey> {
-  const { api, call, cluster } = at;
-  let seen = await askMembers(at, leftMs(at), heard);
+export async function surveyShard(ctx: RequestContext, heard?: () => void): Promise<Survey> {
+  const { api, call, cluster } = ctx;
+  let seen = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are born. That moment must not look like an outage.
-  for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(at) > answerMs; asks += 1) {
+  for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(ctx) > answerMs; asks += 1) {
     await api.world.sleep(birth.pauseMs);
-    seen = await askMembers(at, leftMs(at), heard);
+    seen = await askMembers(ctx, leftMs(ctx), heard);
   }
   const sleeper = toWake(seen, cluster);
   // No deadline: a leader that hangs may have used up the time of this call.
@@ -84,60 +88,60 @@ function hasUnborn({ statuses, configuration }: Survey): boolean {
  * Surveys all shards of a cluster. The survey of a shard begins as soon as any node names that shard, so that a node that hangs
  * takes no time from the other shards.
  */
-export async function surveyShards(at: Visit): Promise<readonly [Surveyed, ...Surveyed[]]> {
+export async function surveyShards(ctx: RequestContext): Promise<readonly [Surveyed, ...Surveyed[]]> {
   const begun = new Map<string, Promise<Surveyed>>();
   const once = (shard: Cluster): Promise<Surveyed> => {
     const surveyed =
-      begun.get(shard.name) ?? surveyShard({ ...at, cluster: shard }, all).then((seen) => ({ shard, seen }));
+      begun.get(shard.name) ?? surveyShard({ ...ctx, cluster: shard }, all).then((seen) => ({ shard, seen }));
     begun.set(shard.name, surveyed);
     return surveyed;
   };
-  const all = () => [once(at.cluster), ...shardsKnown(at).slice(1).map(once)] as const;
-  if (at.cluster.shards > 1) await countShards(at);
+  const all = () => [once(ctx.cluster), ...shardsKnown(ctx).slice(1).map(once)] as const;
+  if (ctx.cluster.shards > 1) await countShards(ctx);
   for (;;) {
-    const names = String(shardsKnown(at).map(({ name }) => name));
+    const names = String(shardsKnown(ctx).map(({ name }) => name));
     const surveyed = await Promise.all(all());
     // The answers may have named more shards, or have shown that the configured number is wrong.
-    if (names === String(shardsKnown(at).map(({ name }) => name))) return surveyed;
+    if (names === String(shardsKnown(ctx).map(({ name }) => name))) return surveyed;
   }
 }
 
 /**
- * A visit to the shard with this id. It needs no leader to find a shard that exists. A shard that was split off needs one node of
+ * A context for the shard with this id. It needs no leader to find a shard that exists. A shard that was split off needs one node of
  * each ancestor, and a configured shard needs no node of another shard. Throws the problems `shard-not-found` and `no-leader`.
  */
-export async function reachShard(at: Visit, id: string): Promise<Visit> {
-  if (id === "0") return at;
-  await countShards(at);
+export async function reachShard(ctx: RequestContext, id: string): Promise<RequestContext> {
+  if (id === "0") return ctx;
+  await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
   // The nearest known shard before it is an ancestor, or has the slots that it would have.
-  const nearest = () => shardsKnown(at).findLast(({ name }) => firstSlotOf(name) <= slot) ?? at.cluster;
+  const nearest = () => shardsKnown(ctx).findLast(({ name }) => firstSlotOf(name) <= slot) ?? ctx.cluster;
   for (;;) {
     const cluster = nearest();
-    if (shardIdOf(cluster.name) === id) return { ...at, cluster };
+    if (shardIdOf(cluster.name) === id) return { ...ctx, cluster };
     const isNearer = (): boolean => nearest().name !== cluster.name;
-    await askUntil({ ...at, cluster }, isNearer);
+    await askUntil({ ...ctx, cluster }, isNearer);
     // The nodes that answered may lag. Only a leader can tell that there is no such shard.
-    if (!isNearer()) await askShard({ ...at, cluster }, { kind: "ends", names: [] }, newest);
+    if (!isNearer()) await askShard({ ...ctx, cluster }, { kind: "ends", names: [] }, newest);
     if (!isNearer()) break;
   }
-  const ids = shardsKnown(at).map(({ name }) => shardIdOf(name));
-  const detail = `The cluster ${at.cluster.name} has no shard ${id}, only: ${ids.join(", ")}.`;
+  const ids = shardsKnown(ctx).map(({ name }) => shardIdOf(name));
+  const detail = `The cluster ${ctx.cluster.name} has no shard ${id}, only: ${ids.join(", ")}.`;
   throw new Problem("shard-not-found", detail);
 }
 
 /** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
-const shardsKnown = ({ api, cluster }: Visit): readonly Cluster[] =>
+const shardsKnown = ({ api, cluster }: RequestContext): readonly Cluster[] =>
   api.roster.shards(cluster) ?? shardsOf(cluster);
 
 /** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */
-export async function countShards(at: Visit): Promise<void> {
-  if (at.api.roster.shards(at.cluster) === null) await askUntil(at, () => true);
+export async function countShards(ctx: RequestContext): Promise<void> {
+  if (ctx.api.roster.shards(ctx.cluster) === null) await askUntil(ctx, () => true);
 }
 
-/** Asks the members of the visit's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
-function askUntil(at: Visit, isEnough: () => boolean): Promise<unknown> {
+/** Asks the members of the context's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
+function askUntil(ctx: RequestContext, isEnough: () => boolean): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    askMembers(at, leftMs(at) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
+    askMembers(ctx, leftMs(ctx) / 2, () => isEnough() && resolve(null)).then(resolve, reject);
   });
 }

@@ -4,17 +4,17 @@ import type { Salvaged } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { type Cluster, shardsOf, splitOff } from "../../../routing/cluster.ts";
+import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import type { Survey } from "../../../routing/survey.ts";
-import { leftMs, type Visit } from "../../../routing/visit.ts";
 import { countShards } from "./surveys.ts";
 
 /**
  * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
  * named it, so its objects are placed already.
  */
-export async function shardWith(at: Visit, id: string): Promise<Cluster> {
-  const { api, cluster } = at;
-  await countShards(at);
+export async function shardWith(ctx: RequestContext, id: string): Promise<Cluster> {
+  const { api, cluster } = ctx;
+  await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
   const known = (api.roster.shards(cluster) ?? shardsOf(cluster)).find(
     ({ name }) => firstSlotOf(name) === slot,
@@ -22,7 +22,8 @@ export async function shardWith(at: Visit, id: string): Promise<Cluster> {
   return known ?? splitOff(api.roster.exact(cluster), { at: slot, regions: cluster.regions });
 }
 
-const shardStatusOf = (at: Visit): Promise<Survey> => at.api.router.survey(at.call, at.cluster, leftMs(at));
+const shardStatusOf = (ctx: RequestContext): Promise<Survey> =>
+  ctx.api.router.survey(ctx.call, ctx.cluster, leftMs(ctx));
 
 /** A node of a new shard has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
@@ -37,14 +38,14 @@ export interface Survivors {
  * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
  * node may have a log, because silence is no loss.
  */
-export async function survivorsOf(at: Visit): Promise<Survivors> {
-  const { statuses, found } = await shardStatusOf(at);
+export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
+  const { statuses, found } = await shardStatusOf(ctx);
   const damage = (status: Status): number => Number(status.damage !== undefined);
   const nodes = statuses
     .filter(hasLog)
     .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
   const silent = [...found.keys()].filter((id) => found.get(id) === "unreachable");
-  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", at.cluster.name);
+  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", ctx.cluster.name);
   return { nodes, silent };
 }
 
@@ -68,15 +69,15 @@ export function possibleSplits(regions: readonly string[]): readonly Candidate[]
  * deletes the logs. Throws the problem `no-leader` if no node of such a shard answers.
  */
 export async function endOfSlots(
-  at: Visit,
+  ctx: RequestContext,
   { from, until }: Slots,
   splits: readonly Candidate[],
 ): Promise<number> {
   const later = splits.filter((split) => split.at > from);
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
   const bornAt = async (split: Candidate): Promise<number> => {
-    const cluster = splitOff(at.cluster, split);
-    const { statuses, found } = await shardStatusOf({ ...at, cluster });
+    const cluster = splitOff(ctx.cluster, split);
+    const { statuses, found } = await shardStatusOf({ ...ctx, cluster });
     if ([...found.values()].every((one) => one === "unreachable"))
       throw failureProblem("not-leader", cluster.name);
     return statuses.some(hasLog) ? split.at : until;

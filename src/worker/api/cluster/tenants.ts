@@ -9,7 +9,6 @@ import * as z from "../../../protocol/http/zod.ts";
 import { ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
 import type { TenantMeasures } from "../../../protocol/transport/status.ts";
-import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import {
   ask,
   askShard,
@@ -18,8 +17,9 @@ import {
   inEachShard,
   newest,
   notOlderThan,
-  type Visit,
-} from "../../../routing/visit.ts";
+  type RequestContext,
+} from "../../../routing/context.ts";
+import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
@@ -82,12 +82,12 @@ export const listTenants = route({
   allows: "read",
   query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
-  async handle({ c, query: { cursor: after = null }, visit }) {
-    const at = await visit();
+  async handle({ c, query: { cursor: after = null }, context }) {
+    const ctx = await context();
     const stored = { kind: "documents", name: TENANTS_LOG, prefix: "", after, limit: pageMax + 1 } as const;
-    const { result } = await ask(at, stored, newest);
+    const { result } = await ask(ctx, stored, newest);
     const documents = result.kind === "documents" ? result.documents : [];
-    const seen = await seenBy(at, true);
+    const seen = await seenBy(ctx, true);
     const active = [...seen.measures.map(({ tenant }) => tenant), ...(seen.owners?.keys() ?? [])];
     const all = [...new Set([...active, ...documents.map(({ key }) => key)])]
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
@@ -95,7 +95,7 @@ export const listTenants = route({
     const limited = documents.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
     const page = all.slice(0, pageMax);
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
-    const tenants = (await holdingsOf(at, shown, newest)).map((held) => tenantOf(held, seen));
+    const tenants = (await holdingsOf(ctx, shown, newest)).map((held) => tenantOf(held, seen));
     return c.json({ tenants, cursor: all.length > pageMax ? cursorOf(page.at(-1) ?? "") : null });
   },
 });
@@ -109,10 +109,10 @@ export const getTenant = route({
   security: [{ bearer: ["read"] }],
   params: tenantParams,
   responses: { 200: json("The tenant.", tenantOutput) },
-  async handle({ c, params, grant, visit }) {
-    const at = await visit();
-    const holdings = await holdingsOf(at, [params.prefix], newest);
-    const seen = await seenBy(at, grant.prefix === "");
+  async handle({ c, params, grant, context }) {
+    const ctx = await context();
+    const holdings = await holdingsOf(ctx, [params.prefix], newest);
+    const seen = await seenBy(ctx, grant.prefix === "");
     return c.json(holdings.map((held) => tenantOf(held, seen))[0]);
   },
 });
@@ -127,17 +127,17 @@ export const limitTenant = route({
   params: tenantParams,
   body: limitsJson,
   responses: { 200: json("Its limits now.", limitsJson) },
-  async handle({ c, params: { prefix }, body, visit }) {
-    await storeLimits(await visit(), prefix, encodeLimits(limitsIn(body)));
+  async handle({ c, params: { prefix }, body, context }) {
+    await storeLimits(await context(), prefix, encodeLimits(limitsIn(body)));
     return c.json(body);
   },
 });
 
 /** Stores a tenant's limits in every shard. A shard that fails does not keep the others from storing them. */
-async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<void> {
+async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array): Promise<void> {
   // Otherwise a new isolate asks the first shard first, which takes all the time if that shard has no leader.
-  if (at.cluster.shards > 1) await countShards(at);
-  const results = await inEachShard(at, async (shard) => {
+  if (ctx.cluster.shards > 1) await countShards(ctx);
+  const results = await inEachShard(ctx, async (shard) => {
     try {
       await storeIn(shard, key, value);
       return [];
@@ -157,7 +157,7 @@ async function storeLimits(at: Visit, key: string, value: Uint8Array): Promise<v
   throw new Problem(kind, detail, problem.options);
 }
 
-async function storeIn(shard: Visit, key: string, value: Uint8Array): Promise<void> {
+async function storeIn(shard: RequestContext, key: string, value: Uint8Array): Promise<void> {
   await carryOut(shard, createCommand(TENANTS_LOG));
   try {
     await carryOut(shard, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
@@ -169,8 +169,8 @@ async function storeIn(shard: Visit, key: string, value: Uint8Array): Promise<vo
   }
 }
 
-/** The encoded limits of exactly this prefix in the visit's shard, and the index as of which they are true. */
-async function storedIn(shard: Visit, prefix: string, fresh: Freshness) {
+/** The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true. */
+async function storedIn(shard: RequestContext, prefix: string, fresh: Freshness) {
   const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
   const { result, index } = await ask(shard, first, fresh);
   const [document] = result.kind === "documents" ? result.documents : [];
@@ -184,7 +184,7 @@ interface Seen {
 }
 
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
-async function seenBy({ api, call, cluster }: Visit, asksMembers: boolean): Promise<Seen> {
+async function seenBy({ api, call, cluster }: RequestContext, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([
     asksMembers ? surveyShards({ api, call: { ...call, deadline }, cluster }) : [],
@@ -223,19 +223,28 @@ type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
 const partsMax = 400;
 
 /** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
-export function holdingsOf(at: Visit, prefixes: readonly string[], fresh: Freshness): Promise<Holdings[]> {
-  return Promise.all(prefixes.map((prefix) => counted(at, prefix, partsMax / prefixes.length, fresh)));
+export function holdingsOf(
+  ctx: RequestContext,
+  prefixes: readonly string[],
+  fresh: Freshness,
+): Promise<Holdings[]> {
+  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, partsMax / prefixes.length, fresh)));
 }
 
 /** The limits are those of the first shard: all shards have the same. */
-async function counted(at: Visit, prefix: string, parts: number, fresh: Freshness): Promise<Holdings> {
-  const { stored, index } = await storedIn(at, prefix, fresh);
+async function counted(
+  ctx: RequestContext,
+  prefix: string,
+  parts: number,
+  fresh: Freshness,
+): Promise<Holdings> {
+  const { stored, index } = await storedIn(ctx, prefix, fresh);
   const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };
   const calls = { left: Math.floor(parts) };
   // An index means something only in its own shard.
-  const once = await inEachShard(at, (shard) =>
-    usedIn(shard, prefix, calls, shard.cluster.name === at.cluster.name ? notOlderThan(index) : fresh),
+  const once = await inEachShard(ctx, (shard) =>
+    usedIn(shard, prefix, calls, shard.cluster.name === ctx.cluster.name ? notOlderThan(index) : fresh),
   );
   // A shard that has split since its count began has also counted logs of the next shard.
   const used = await Promise.all(
@@ -251,7 +260,7 @@ async function counted(at: Visit, prefix: string, parts: number, fresh: Freshnes
 }
 
 /** What the logs with a prefix hold in one shard, and the splits that came before. All shards share the `calls` that are left. */
-async function usedIn(shard: Visit, prefix: string, calls: { left: number }, first: Freshness) {
+async function usedIn(shard: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
   let cuts: Answer["cuts"];

@@ -12,7 +12,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { snapshotJson } from "../../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../../protocol/records/record-input.ts";
 import { snapshotOutput } from "../../../protocol/records/schemas.ts";
-import { ask, carryOut, found, renew } from "../../../routing/visit.ts";
+import { ask, carryOut, found, renew } from "../../../routing/context.ts";
 import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { paidBody } from "../../http/payer.ts";
@@ -54,15 +54,15 @@ export const putSnapshot = route({
     },
   },
   responses: { 200: json("The log has a snapshot at `before`, or a later one.", savedOutput) },
-  async handle({ c, params: { log: name }, query, visit }) {
+  async handle({ c, params: { log: name }, query, context }) {
     const value = encodeRecords([await stateIn(c.req.raw)]);
-    const at = await visit();
+    const ctx = await context();
     const before = toSeq(query.before);
-    const saved = await carryOut(at, { kind: "snapshot", name, before, value });
+    const saved = await carryOut(ctx, { kind: "snapshot", name, before, value });
     // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing happened.
-    const call = { ...at.call, mayHaveHappened: true } as const;
+    const call = { ...ctx.call, mayHaveHappened: true } as const;
     if (query.trim === "true") {
-      await carryOut({ ...at, call }, { kind: "trim", name, before });
+      await carryOut({ ...ctx, call }, { kind: "trim", name, before });
       purge(c, name);
     }
     return c.json({ before: saved.before, stored: saved.stored });
@@ -113,12 +113,12 @@ export const getSnapshot = route({
   params: logParams,
   query: z.strictObject(consistencyQuery),
   responses: { 200: json("The snapshot, if there is one.", foundOutput) },
-  async handle({ c, params: { log: name }, query, visit }) {
-    const at = await visit();
+  async handle({ c, params: { log: name }, query, context }) {
+    const ctx = await context();
     const noRecords = { until: 0, recordsMax: 0, bytesMax: 0, waitMs: 0 };
-    const answer = await ask(at, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
+    const answer = await ask(ctx, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
     const { snapshot = null, state, from } = found(answer, name);
-    await renew(at, name, state, false);
+    await renew(ctx, name, state, false);
     // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed records silently.
     const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshot && snapshotJson(snapshot, false)}}`;
     const body = new TextEncoder().encode(text);
@@ -136,8 +136,8 @@ export const deleteSnapshot = route({
   problems: noWrite,
   params: logParams,
   responses: { 204: { description: "The log has no snapshot." } },
-  async handle({ c, params: { log: name }, visit }) {
-    await carryOut(await visit(), {
+  async handle({ c, params: { log: name }, context }) {
+    await carryOut(await context(), {
       kind: "document",
       name,
       key: APP_SNAPSHOT_KEY,

@@ -15,8 +15,8 @@ import * as z from "../../../protocol/http/zod.ts";
 import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
 import { appendedJson, appendOutput } from "../../../protocol/records/schemas.ts";
+import { carryOut } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
-import { carryOut } from "../../../routing/visit.ts";
 import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 
@@ -92,7 +92,7 @@ export const appendRecords = route({
     },
   },
   responses: { 200: json("The records are committed.", appendOutput) },
-  async handle({ c, params: { log: name }, query, headers, grant, visit }) {
+  async handle({ c, params: { log: name }, query, headers, grant, context }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
       throw invalidParameter("header", "if-match", "has the same meaning as expected_seq: give one");
@@ -109,6 +109,6 @@ export const appendRecords = route({
     const creation = creations[isAdmin ? query.create : "false"];
     const command = appendCommand(name, batch, { ...conditions, ...creation, contentType });
     const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
-    return c.json(appendedJson(await carryOut(await visit(), command, explain)));
+    return c.json(appendedJson(await carryOut(await context(), command, explain)));
   },
 });

@@ -6,8 +6,8 @@ import * as z from "../../../protocol/http/zod.ts";
 import { pageBytes } from "../../../protocol/records/page-body.ts";
 import { recordOutput } from "../../../protocol/records/schemas.ts";
 import type { Exported, ExportedBatch } from "../../../protocol/transport/requests.ts";
+import { ask, found, newest } from "../../../routing/context.ts";
 import { assertWithin } from "../../../routing/refusal.ts";
-import { ask, found, newest } from "../../../routing/visit.ts";
 import { noLog, queryWith, route } from "../../http/api-route.ts";
 import { paidBody } from "../../http/payer.ts";
 import { pageHeaderDocs } from "../../reading/page-header-docs.ts";
@@ -46,9 +46,9 @@ export const exportRecords = route({
   responses: {
     200: { description: "Records.", headers, content: { [mediaTypes.ndjson]: { schema: exportedRecord } } },
   },
-  async handle({ c, params: { log: name }, query: { from, until }, visit }) {
+  async handle({ c, params: { log: name }, query: { from, until }, context }) {
     const query = { kind: "export", name, from: from ?? 0, bytesMax: pageBytesMax } as const;
-    const answer = await ask(await visit(), query, newest);
+    const answer = await ask(await context(), query, newest);
     const whole = found(answer, name);
     const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
     const page = { ...whole, next };

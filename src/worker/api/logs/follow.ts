@@ -9,8 +9,8 @@ import { type Face, ONLY_TAIL, positionAt, TAIL_CREDIT } from "../../../protocol
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import { isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
+import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
-import { lastsWithin, renew, type Visit, waitWithin } from "../../../routing/visit.ts";
 import type { World } from "../../../routing/world.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import { callOf } from "../../http/app-env.ts";
@@ -30,7 +30,7 @@ const shortestBeatMs = 1_000;
 /** A log to follow. */
 interface Followed {
   readonly c: Context<AppEnv>;
-  readonly at: Visit;
+  readonly ctx: RequestContext;
   readonly log: string;
   readonly reader: PageReader;
   readonly query: ReadQuery;
@@ -151,24 +151,24 @@ async function firstPage(
  * How long an event stream may last; null: without end. It ends when the token expires, because the node then sends nothing
  * more. It also ends when it has used up its renewals of the log's time to live. Its reader then connects again.
  */
-function lastsMs({ at, expiresAt }: Followed, state: Settings): number | null {
+function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlSeconds === null) return null;
-  const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - at.api.world.now();
+  const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - ctx.api.world.now();
   return Math.min(tokenMs, lastsWithin(state, longestBeatMs));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
-function renewals({ c, at, log, query }: Followed, state: Settings): readonly Beat[] {
+function renewals({ c, ctx, log, query }: Followed, state: Settings): readonly Beat[] {
   if (state.ttlSeconds === null) return [];
   const renewed = async (): Promise<void> =>
-    renew({ ...at, call: callOf(c, at.api.world, query.timeout_ms) }, log, state, true);
+    renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
   return [{ everyMs: waitWithin(state, longestBeatMs), run }];
 }
 
 async function open(
-  { at, log, reader, expiresAt }: Followed,
+  { ctx, log, reader, expiresAt }: Followed,
   first: FoundPage,
   face: Face,
   protocol: string | null,
@@ -177,8 +177,8 @@ async function open(
   const grant = { actions: [], prefix: log, expiresAt };
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
-  const call = at.call.place === null ? at.call : reader.atSameNode(at.call);
-  return openSocket({ ...at, call, cluster: reader.shard }, { face, grant, protocol, position });
+  const call = ctx.call.place === null ? ctx.call : reader.atSameNode(ctx.call);
+  return openSocket({ ...ctx, call, cluster: reader.shard }, { face, grant, protocol, position });
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */

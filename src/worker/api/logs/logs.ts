@@ -23,8 +23,8 @@ import {
   type Freshness,
   inEachShard,
   notOlderThan,
-  type Visit,
-} from "../../../routing/visit.ts";
+  type RequestContext,
+} from "../../../routing/context.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import { hasPublicLogs } from "../../auth/strangers.ts";
@@ -66,12 +66,12 @@ export const createLog = route({
   params: logParams,
   body: logInput.optional(),
   responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
-  async handle({ c, api, params: { log: name }, body = {}, grant, visit }) {
+  async handle({ c, api, params: { log: name }, body = {}, grant, context }) {
     if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
     if (body.public === true) assertMayPublish(c, grant, name);
     if (body.expires_at !== undefined && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
-    const outcome = await create(await visit(), name, body);
+    const outcome = await create(await context(), name, body);
     return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
   },
 });
@@ -83,7 +83,7 @@ function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void 
     throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
 }
 
-async function create(at: Visit, name: string, input: LogInput): Promise<Created> {
+async function create(ctx: RequestContext, name: string, input: LogInput): Promise<Created> {
   const { source, until = null } = input.fork ?? {};
   const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
   const given = { ...input, isPublic: input.public };
@@ -93,10 +93,10 @@ async function create(at: Visit, name: string, input: LogInput): Promise<Created
   const wanted = { settings: settingsOf(input), fork, sets };
   if (fork !== null) {
     // If a different log has this name, the request is refused before any of that log's settings change.
-    const outcome = await carryOut(at, createCommand(name, { ...wanted, existing: "match" }));
+    const outcome = await carryOut(ctx, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }
-  return carryOut(at, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
+  return carryOut(ctx, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
 }
 
 const tailHeaders = {
@@ -113,8 +113,8 @@ function describing(summary: string, answer: ReturnType<typeof json>): Route {
     params: logParams,
     query: z.strictObject(consistencyQuery),
     responses: { 200: { ...answer, headers: tailHeaders } },
-    async handle({ c, params, query, visit }) {
-      const { log, index } = await described(await visit(), params.log, query, false);
+    async handle({ c, params, query, context }) {
+      const { log, index } = await described(await context(), params.log, query, false);
       return c.json(logOf(log), 200, {
         "Cache-Control": "no-store",
         ETag: `"${log.tail}"`,
@@ -167,10 +167,15 @@ export const listLogs = route({
   security: [{ bearer: ["read"] }],
   query: logsQuery,
   responses: { 200: json("Logs, in the order of their names.", logsOutput) },
-  async handle({ c, query: { contains, forks_of, limit, cursor: after = null, ...options }, grant, visit }) {
+  async handle({
+    c,
+    query: { contains, forks_of, limit, cursor: after = null, ...options },
+    grant,
+    context,
+  }) {
     const prefix = options.prefix || grant.prefix;
     const query = { kind: "logs", prefix, contains, forksOf: forks_of ?? null, after } as const;
-    const found = await listed(await visit(), query, limit, options);
+    const found = await listed(await context(), query, limit, options);
     const logs = found.logs.slice(0, limit).map(logOf);
     const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
     return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
@@ -184,10 +189,15 @@ type Listed = Pick<Logs, "logs" | "next">;
  * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may have more logs right
  * there. Each shard is asked for a little more than its share.
  */
-async function listed(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
-  const shards = at.api.roster.shards(at.cluster)?.length ?? 1;
+async function listed(
+  ctx: RequestContext,
+  query: Listing,
+  limit: number,
+  options: Freshness,
+): Promise<Listed> {
+  const shards = ctx.api.roster.shards(ctx.cluster)?.length ?? 1;
   const share = Math.min(limit, Math.ceil((1.5 * limit) / shards) + 10);
-  const lists = await inEachShard(at, (shard) => listedIn(shard, query, share, options));
+  const lists = await inEachShard(ctx, (shard) => listedIn(shard, query, share, options));
   const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
   // A log that a split has just moved may be in two lists. The later shard has its newer state.
   const byName = new Map(lists.flatMap(({ logs }) => logs).map((log) => [log.name, log]));
@@ -199,13 +209,18 @@ async function listed(at: Visit, query: Listing, limit: number, options: Freshne
  * Lists up to `limit` + 1 logs of a shard: the extra one shows that a next page exists. A node looks at a few logs at a time, and
  * serves other requests in between.
  */
-async function listedIn(at: Visit, query: Listing, limit: number, options: Freshness): Promise<Listed> {
+async function listedIn(
+  ctx: RequestContext,
+  query: Listing,
+  limit: number,
+  options: Freshness,
+): Promise<Listed> {
   const logs: Description[] = [];
   let next = query.after;
   let freshness = options;
   for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
     const few = { ...query, after: next, limit: limit + 1 - logs.length };
-    const { result, index } = await askShard(at, few, freshness);
+    const { result, index } = await askShard(ctx, few, freshness);
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
     next = result.next;
     if (next === null) break;
@@ -229,8 +244,8 @@ export const deleteLog = route({
   problems: noLog,
   params: logParams,
   responses: { 204: { description: "It is deleted." } },
-  async handle({ c, params, visit }) {
-    await carryOut(await visit(), { kind: "delete", name: params.log });
+  async handle({ c, params, context }) {
+    await carryOut(await context(), { kind: "delete", name: params.log });
     purge(c, params.log);
     return c.body(null, 204);
   },
@@ -262,8 +277,8 @@ export const trimLog = route({
   params: logParams,
   body: trimInput,
   responses: changed,
-  async handle({ c, params: { log: name }, body, visit }) {
-    const answer = await change(await visit(), { kind: "trim", name, ...body });
+  async handle({ c, params: { log: name }, body, context }) {
+    const answer = await change(await context(), { kind: "trim", name, ...body });
     purge(c, name);
     return answer;
   },
@@ -291,8 +306,13 @@ export const fenceLog = route({
   params: logParams,
   body: fenceInput,
   responses: changed,
-  async handle({ params: { log: name }, body: { token, expected }, visit }) {
-    return change(await visit(), { kind: "fence", name, token, ...(expected !== undefined && { expected }) });
+  async handle({ params: { log: name }, body: { token, expected }, context }) {
+    return change(await context(), {
+      kind: "fence",
+      name,
+      token,
+      ...(expected !== undefined && { expected }),
+    });
   },
 });
 
@@ -308,15 +328,18 @@ export const closeLog = route({
   // A body is refused: its sender probably means a condition, and closing can't be undone.
   body: z.strictObject({}).optional(),
   responses: changed,
-  async handle({ params: { log: name }, headers, visit }) {
+  async handle({ params: { log: name }, headers, context }) {
     const producer = producerOf(headers);
-    return change(await visit(), { kind: "close", name, producer });
+    return change(await context(), { kind: "close", name, producer });
   },
 });
 
 /** Carries a change out, and answers with the log's state after it. */
-async function change(at: Visit, command: TrimCommand | CloseCommand | FenceCommand): Promise<Response> {
-  const { tail, state, duplicate } = await carryOut(at, command);
+async function change(
+  ctx: RequestContext,
+  command: TrimCommand | CloseCommand | FenceCommand,
+): Promise<Response> {
+  const { tail, state, duplicate } = await carryOut(ctx, command);
   const { earliest, closed, fencingToken: fencing_token } = state;
   const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
   return Response.json(output);

@@ -6,8 +6,8 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
+import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import type { Holder } from "../../../routing/shards.ts";
-import { ask, askShard, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
@@ -31,29 +31,29 @@ export const openSession = route({
   query: z.strictObject({ log: sessionLog, ...accessTokenQuery }),
   responses: { 101: { description: "The session has begun." } },
   schemas: { SessionClientMessage: clientMessage, SessionServerMessage: serverMessage },
-  async handle({ c, query, grant, visit }) {
+  async handle({ c, query, grant, context }) {
     if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
     const protocol = protocolOf(c);
-    const at = await visit();
+    const ctx = await context();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const { shard: cluster, alias: slot } = await holderOf(at, log);
+    const { shard: cluster, alias: slot } = await holderOf(ctx, log);
     const terms = log === null || slot === null ? {} : { alias: { log, slot } };
-    return openSocket({ ...at, cluster }, { face: "session", grant, protocol, position: null, ...terms });
+    return openSocket({ ...ctx, cluster }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
 
 /** The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet, and finds out the members. */
-async function holderOf(at: Visit, log: string | null): Promise<Holder> {
+async function holderOf(ctx: RequestContext, log: string | null): Promise<Holder> {
   if (log === null) {
-    await askShard(at, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
-    return { shard: at.cluster, alias: null };
+    await askShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
+    return { shard: ctx.cluster, alias: null };
   }
   const query = { kind: "describe", name: log } as const;
-  const found = await ask(at, query, notOlderThan(0));
-  if (found.result.kind !== "log-not-found" || !at.api.roster.hasSeveral(found.shard)) return found;
+  const found = await ask(ctx, query, notOlderThan(0));
+  if (found.result.kind !== "log-not-found" || !ctx.api.roster.hasSeveral(found.shard)) return found;
   // A node that lags may not know an alias. A client that was told `moved` would then come back to the same shard.
-  return ask(at, query, newest);
+  return ask(ctx, query, newest);
 }
 
 /** A token that may neither read nor append can't open a session. */

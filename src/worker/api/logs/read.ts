@@ -5,7 +5,13 @@ import { invalidParameter, invalidRequest } from "../../../protocol/http/validat
 import * as z from "../../../protocol/http/zod.ts";
 import { recordOutput, snapshotOfPage } from "../../../protocol/records/schemas.ts";
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
-import { describeLog, type Freshness, newest, notOlderThan, type Visit } from "../../../routing/visit.ts";
+import {
+  describeLog,
+  type Freshness,
+  newest,
+  notOlderThan,
+  type RequestContext,
+} from "../../../routing/context.ts";
 import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
 import { authorizeReader } from "../../auth/strangers.ts";
 import { negotiate, prefersEvents } from "../../http/accept.ts";
@@ -93,7 +99,7 @@ export const readRecords = route({
     },
     304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
   },
-  async handle({ c, api, params: { log }, query, grant: { expiresAt }, visit }) {
+  async handle({ c, api, params: { log }, query, grant: { expiresAt }, context }) {
     const format = readingForm(c);
     const limit = query.limit ?? (format === "raw" ? 1 : limitDefault);
     if (format === "raw" && limit !== 1) {
@@ -111,21 +117,21 @@ export const readRecords = route({
       if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
       return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
     }
-    const at = await visit();
+    const ctx = await context();
     const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
-    const reader = new PageReader(c, at, log, options, openBell);
+    const reader = new PageReader(c, ctx, log, options, openBell);
     if (format === "socket" || format === "events") {
-      const followed = { c, at, log, reader, query, expiresAt };
+      const followed = { c, ctx, log, reader, query, expiresAt };
       return format === "socket" ? followBySocket(followed) : followByEvents(followed);
     }
     const wanted = { ...query, limit, max_bytes, format };
-    const kept = await revalidated(at, log, wanted, options, c.req.header("If-None-Match") ?? "");
+    const kept = await revalidated(ctx, log, wanted, options, c.req.header("If-None-Match") ?? "");
     if (kept !== null) return kept;
     const { page, index } = await reader.page(query.from, waitMs());
     if (format === "raw" || limit <= PAGE_RECORDS_MAX) return onePage(c, wanted, { page, index });
     // All records of the long page are committed, so no replica needs to ask the leader again.
     const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
-    const later = new PageReader(c, at, log, rest, openBell);
+    const later = new PageReader(c, ctx, log, rest, openBell);
     return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
   },
 });
@@ -183,7 +189,7 @@ function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
  * log's present life, and its records are not trimmed. Null if the page must be read. Throws as a read does.
  */
 async function revalidated(
-  visit: Visit,
+  ctx: RequestContext,
   name: string,
   asked: AskedPage,
   options: Freshness,
@@ -191,7 +197,7 @@ async function revalidated(
 ): Promise<Response | null> {
   const life = keptLife(asked, ifNoneMatch);
   if (life === null || asked.from.at !== "seq") return null;
-  const { log, index } = await describeLog(visit, name, options, true);
+  const { log, index } = await describeLog(ctx, name, options, true);
   if (life !== String(log.log) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
   return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });

@@ -7,8 +7,8 @@ import { Problem, problemType } from "../../../protocol/http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../../protocol/http/problem-table.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
+import type { Api } from "../../../routing/context.ts";
 import type { Survey } from "../../../routing/survey.ts";
-import type { Api } from "../../../routing/visit.ts";
 import { json, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import type { Description, LazyApp } from "../../http/lazy-app.ts";
@@ -46,13 +46,13 @@ export const readyz = route({
   description:
     "Needs no token, wakes no node and creates nothing: it is not ready before the cluster is bootstrapped. If it has several shards, each needs a leader. An answer may be some seconds old.",
   responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
-  async handle({ c, api, visit }) {
+  async handle({ c, api, context }) {
     const now = api.world.now();
     let last = readiness.get(api);
     if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
-      const surveyed = await surveyShards(await visit(readyTimeoutMs));
+      const surveyed = await surveyShards(await context(readyTimeoutMs));
       const isReady = surveyed.every(({ seen }) => hasLeader(seen));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);

@@ -6,8 +6,8 @@ import * as z from "../../../protocol/http/zod.ts";
 import { delaysIn, ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
 import type { Cluster } from "../../../routing/cluster.ts";
+import { ask, askShard, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import { dispatchersOf } from "../../../routing/jurisdiction.ts";
-import { ask, askShard, notOlderThan, type Visit } from "../../../routing/visit.ts";
 import { route } from "../../http/api-route.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
@@ -59,16 +59,16 @@ export const metrics = route({
       content: { "text/plain": { schema: z.string() } },
     },
   },
-  async handle({ c, query, visit }) {
-    const at = await visit();
-    const { cluster } = at;
-    const surveyed = await surveyShards(at);
+  async handle({ c, query, context }) {
+    const ctx = await context();
+    const { cluster } = ctx;
+    const surveyed = await surveyShards(ctx);
     assertBootstrapped(surveyed);
     const nodes =
       nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + shardsText(cluster, surveyed);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
-    const later = await visit(othersMs);
+    const later = await context(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
       delaysIn(dispatchersOf(c.env), cluster, othersMs),
@@ -182,18 +182,18 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
   gauge("lag_records", "Records of the log that the consumer has not processed.", ({ lag }) => lag),
 ];
 
-async function consumersOf(at: Visit, log: string): Promise<readonly Consumption[]> {
+async function consumersOf(ctx: RequestContext, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
-  const { result, shard } = await ask(at, { kind: "documents", name: log, ...page }, here);
+  const { result, shard } = await ask(ctx, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await askShard({ ...at, cluster: shard }, { kind: "ends", names: [log] }, here);
+  const { result: after } = await askShard({ ...ctx, cluster: shard }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {
     const { position } = consumerIn(document);
     const consumer = document.key.slice(CONSUMER_PREFIX.length);
     return {
-      labels: { cluster: at.cluster.name, log, consumer },
+      labels: { cluster: ctx.cluster.name, log, consumer },
       position,
       lag: Math.max(0, tail - position),
     };
@@ -216,11 +216,15 @@ function byResource(values: Readonly<Record<string, number | null>>) {
   );
 }
 
-async function heldBy(at: Visit, prefixes: readonly string[], timeoutMs: number): Promise<readonly Held[]> {
+async function heldBy(
+  ctx: RequestContext,
+  prefixes: readonly string[],
+  timeoutMs: number,
+): Promise<readonly Held[]> {
   if (prefixes.length === 0) return [];
   const [holdings, owners] = await Promise.all([
-    holdingsOf(at, [...new Set(prefixes)], here),
-    ownersIn(dispatchersOf(at.call.env), at.cluster, timeoutMs),
+    holdingsOf(ctx, [...new Set(prefixes)], here),
+    ownersIn(dispatchersOf(ctx.call.env), ctx.cluster, timeoutMs),
   ]);
   return holdings.map((held) => withSubscriptions(held, owners));
 }

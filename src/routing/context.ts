@@ -21,7 +21,7 @@ import { Roster } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
 /** A request together with its cluster. All of its calls to the cluster share one deadline. */
-export interface Visit {
+export interface RequestContext {
   readonly api: Api;
   readonly call: Call;
   readonly cluster: Cluster;
@@ -49,7 +49,8 @@ export async function clusterFor(api: Api, { env, nodes }: Call): Promise<Cluste
 }
 
 /** The time until a call's deadline, ms. */
-export const leftMs = ({ api, call }: Pick<Visit, "api" | "call">): number => call.deadline - api.world.now();
+export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
+  call.deadline - api.world.now();
 
 /** State that all resources share in the memory of one isolate: known leaders, members and shards. It is kept by the names of shards, so a new `CLUSTER` inherits none of it. */
 export interface Api {
@@ -83,7 +84,7 @@ export const notOlderThan = (index: number): Freshness => ({ consistency: "local
 
 /** Asks about one log, without a wait. Throws the problems of `Router.query`. */
 export function ask<Q extends LogQuery>(
-  { api, call, cluster }: Visit,
+  { api, call, cluster }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<Found<Q>> {
@@ -91,9 +92,9 @@ export function ask<Q extends LogQuery>(
   return api.shards.query(call, cluster, query.name, () => request);
 }
 
-/** Asks the visit's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as `ask`. */
+/** Asks the context's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as `ask`. */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
-  { api, call, cluster }: Visit,
+  { api, call, cluster }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
@@ -113,12 +114,15 @@ const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshn
  * shard, whose answer names the shards that have split off. Then the work is done in those too. So no split can hide a log, but
  * the results of two shards may have the same log.
  */
-export function inEachShard<T>(at: Visit, work: (shard: Visit) => Promise<T>): Promise<readonly T[]> {
-  const { roster } = at.api;
-  const known = (): readonly Cluster[] => roster.shards(at.cluster) ?? [at.cluster];
+export function inEachShard<T>(
+  ctx: RequestContext,
+  work: (shard: RequestContext) => Promise<T>,
+): Promise<readonly T[]> {
+  const { roster } = ctx.api;
+  const known = (): readonly Cluster[] => roster.shards(ctx.cluster) ?? [ctx.cluster];
   return inEach(
     () => known().map(({ name }) => name),
-    (name) => work({ ...at, cluster: known().find((shard) => shard.name === name) ?? at.cluster }),
+    (name) => work({ ...ctx, cluster: known().find((shard) => shard.name === name) ?? ctx.cluster }),
   );
 }
 
@@ -151,7 +155,7 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
 
 /** The outcome of a command. Throws the problems of `Router.command`, and those of refusals. */
 export async function carryOut<C extends Command>(
-  { api, call, cluster }: Visit,
+  { api, call, cluster }: RequestContext,
   command: C,
   explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
 ): Promise<DoneOutcome<C>> {
@@ -167,13 +171,13 @@ export async function carryOut<C extends Command>(
  * `log-gone`, and those of `Router.command`.
  */
 export async function renew(
-  visit: Visit,
+  ctx: RequestContext,
   name: string,
   { ttlSeconds, expiresAt }: Settings,
   touch: boolean,
 ): Promise<void> {
   if (ttlSeconds === null && expiresAt === null) return;
-  await carryOut(visit, { kind: "renew", name, touch });
+  await carryOut(ctx, { kind: "renew", name, touch });
 }
 
 /** Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the log alive. */
@@ -199,13 +203,13 @@ export const lastsWithin = (settings: Settings, ms: number): number =>
  * `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a command.
  */
 export async function describeLog(
-  visit: Visit,
+  ctx: RequestContext,
   name: string,
   options: Freshness,
   touch: boolean,
 ): Promise<{ readonly log: Description; readonly index: Index }> {
-  const answer = await ask(visit, { kind: "describe", name }, options);
+  const answer = await ask(ctx, { kind: "describe", name }, options);
   const log = found(answer, name);
-  await renew(visit, name, log.state, touch);
+  await renew(ctx, name, log.state, touch);
   return { log, index: answer.index };
 }
