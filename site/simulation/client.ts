@@ -9,7 +9,7 @@ const PATIENCE_MS = 1_800;
 const PAUSE_MS = 200;
 
 /** What the client knows about a record that it wants in the log. */
-interface Wish {
+interface ClientRecord {
   readonly text: string;
   /** The client's own number for the record. It stays the same when the client asks again. */
   readonly seq: number;
@@ -29,7 +29,7 @@ interface ClientSetup {
 
 /** A client that appends one record after the other, and asks again until it knows that a record is in the log. */
 export class Client {
-  readonly wishes: Wish[] = [];
+  readonly records: ClientRecord[] = [];
   readonly #setup: ClientSetup;
   #leader: NodeId = 1;
   /** The last node that did not answer. Others may still believe that it leads. */
@@ -42,31 +42,31 @@ export class Client {
   }
 
   /** The record that the client waits for. */
-  get open(): Wish | null {
-    return this.wishes.find(({ place }) => place === null) ?? null;
+  get open(): ClientRecord | null {
+    return this.records.find(({ place }) => place === null) ?? null;
   }
 
   /** Appends the next letter of the alphabet. */
   append(): void {
     const isIdle = this.open === null;
-    const seq = this.wishes.length;
-    this.wishes.push({ text: String.fromCharCode(65 + (seq % 26)), seq, attempts: 0, place: null });
+    const seq = this.records.length;
+    this.records.push({ text: String.fromCharCode(65 + (seq % 26)), seq, attempts: 0, place: null });
     if (isIdle) this.#ask();
   }
 
   receive({ attempt, reply }: AppendReply): void {
-    const wish = this.open;
+    const record = this.open;
     // A late answer to an earlier request: the client has asked again since.
-    if (wish === null || attempt !== this.#attempt) return;
+    if (record === null || attempt !== this.#attempt) return;
     this.#cancelWait();
-    if (reply.kind === "appended") this.#done(wish, reply);
+    if (reply.kind === "appended") this.#done(record, reply);
     else this.#askElsewhere(reply);
   }
 
-  #done(wish: Wish, { seq, duplicate }: Extract<Reply, { kind: "appended" }>): void {
-    wish.place = seq;
+  #done(record: ClientRecord, { seq, duplicate }: Extract<Reply, { kind: "appended" }>): void {
+    record.place = seq;
     const again = duplicate ? "was in the log already, as" : "is in the log, as";
-    this.#setup.tell(`The client hears: ${wish.text} ${again} record ${seq}.`);
+    this.#setup.tell(`The client hears: ${record.text} ${again} record ${seq}.`);
     this.#ask();
   }
 
@@ -86,13 +86,13 @@ export class Client {
   }
 
   #ask(): void {
-    const wish = this.open;
-    if (wish === null) return;
-    const { text, seq } = wish;
+    const record = this.open;
+    if (record === null) return;
+    const { text, seq } = record;
     const { agenda, send, tell } = this.#setup;
-    wish.attempts += 1;
+    record.attempts += 1;
     this.#attempt += 1;
-    tell(`The client sends ${text} ${wish.attempts === 1 ? "" : "again, "}to node ${this.#leader}.`);
+    tell(`The client sends ${text} ${record.attempts === 1 ? "" : "again, "}to node ${this.#leader}.`);
     send(this.#leader, {
       type: "Append",
       attempt: this.#attempt,

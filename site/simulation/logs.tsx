@@ -33,7 +33,7 @@ function ClientRow({ client, append }: { readonly client: Client; readonly appen
         <span>{client.open === null ? "has all its answers" : "waits for an answer"}</span>
       </div>
       <ol class="entries" aria-label="Records of the client">
-        {client.wishes.slice(-ENTRIES).map(({ seq, text, place }) => (
+        {client.records.slice(-ENTRIES).map(({ seq, text, place }) => (
           <li key={seq} class={place === null ? "written" : "committed"}>
             {text}
             <small>{place === null ? "?" : `#${place}`}</small>

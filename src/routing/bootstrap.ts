@@ -42,11 +42,11 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
   }
 }
 
-/** Returns how many shards the cluster has. That may differ from the wish. */
-async function setUp(nodes: Nodes, wish: Cluster, timeoutMs: number): Promise<number> {
-  const seen = await survey(nodes, wish.members, timeoutMs);
-  const shards = shardsSeen(seen) ?? wish.shards;
-  const cluster = { ...wish, shards };
+/** Returns how many shards the cluster has. That may differ from the configured number. */
+async function setUp(nodes: Nodes, wanted: Cluster, timeoutMs: number): Promise<number> {
+  const seen = await survey(nodes, wanted.members, timeoutMs);
+  const shards = shardsSeen(seen) ?? wanted.shards;
+  const cluster = { ...wanted, shards };
   const present = membersFound(seen, cluster);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;

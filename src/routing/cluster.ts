@@ -17,7 +17,7 @@ export const NODES_MAX = 7;
  */
 export interface Cluster {
   readonly name: string;
-  /** How many shards the cluster had at its bootstrap. This may be only a wish: `Roster.exact` has the true number. */
+  /** How many shards the cluster had at its bootstrap. This may be only what is configured: `Roster.exact` has the true number. */
   readonly shards: number;
   /** Set for a shard that a split has made. It has no bootstrap. */
   readonly isSplitOff?: true;
@@ -34,7 +34,7 @@ export function clusterOf(name: string, regions: readonly string[], shards = 1):
 }
 
 /** The shards of a cluster at its bootstrap, in the order of their slots. `shards` is their number. */
-export function shardsOf({ name, regions, shards: wish }: Cluster, shards = wish): readonly Cluster[] {
+export function shardsOf({ name, regions, shards: wanted }: Cluster, shards = wanted): readonly Cluster[] {
   const nameAt = (at: number): string => shardNameAt(clusterNameOf(name), (at * SLOTS) / shards);
   return Array.from({ length: shards }, (_, at) => clusterOf(nameAt(at), regions, shards));
 }

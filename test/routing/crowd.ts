@@ -6,7 +6,7 @@ import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/proto
 import { createApi } from "../../src/routing/context.ts";
 import type { AskOptions, World } from "../../src/routing/world.ts";
 import { StandInCache } from "../../src/tools/strict/cache.ts";
-import { answerWish, type PageCache } from "../../src/worker/reading/page-cache.ts";
+import { answerMiss, type PageCache } from "../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../src/worker/timberline.ts";
 import { FakeNodes } from "../worker/api/fake-nodes.ts";
 
@@ -14,7 +14,7 @@ import { FakeNodes } from "../worker/api/fake-nodes.ts";
 export function withCache(world: World, env: Partial<Env>, cache = new StandInCache(world.now)) {
   const api = createApi(world);
   const TimberlineCache: PageCache = {
-    fetch: (request) => cache.fetch(request, () => answerWish(request, env as Env, api, async () => null)),
+    fetch: (request) => cache.fetch(request, () => answerMiss(request, env as Env, api, async () => null)),
     purge: async (tag) => void (await cache.purge({ tags: [tag] })),
   };
   return { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;

@@ -188,13 +188,13 @@ describe("a fork whose name belongs to another shard", () => {
         await put(api, c);
         const ask = api.nodes.ask.bind(api.nodes);
         api.nodes.ask = (...args) => scheduler.schedule(Promise.resolve()).then(() => ask(...args));
-        const wishes = [
+        const requests = [
           fork(api.sibling(), b, a),
           fork(api.sibling(), b, a),
           fork(api.sibling(), b, c),
           put(api.sibling(), b),
         ];
-        const answers = await scheduler.waitFor(Promise.all(wishes));
+        const answers = await scheduler.waitFor(Promise.all(requests));
         api.nodes.ask = ask;
         expect(answers.filter(({ status }) => status === 201)).toHaveLength(1);
         for (const { status } of answers) expect([200, 201, 409]).toContain(status);

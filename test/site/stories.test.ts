@@ -24,7 +24,7 @@ describe.each(stories)("the story “$title”", ({ story }) => {
     playThrough(film);
     const { run } = film;
     expect(run.isOver).toBe(true);
-    for (const { text, place } of run.world.client.wishes) {
+    for (const { text, place } of run.world.client.records) {
       if (place !== null) expect(textsOf(run)[place]).toBe(text);
     }
     expect(new Set(textsOf(run)).size).toBe(textsOf(run).length);
@@ -35,7 +35,7 @@ describe.each(deaths)("when the leader dies $title", (story) => {
   it("the client learns in the end that its record is there, once, and later nodes agree", () => {
     const film = new Film(story);
     playThrough(film);
-    expect(film.run.world.client.wishes).toMatchObject([
+    expect(film.run.world.client.records).toMatchObject([
       { text: "A", place: 0 },
       { text: "B", place: 1 },
     ]);

@@ -44,7 +44,7 @@ it("whatever a visitor breaks, once all works again, every record is in the log,
       for (const change of repair(story.order.length)) film.act(change);
       film.play(60_000);
       const { client, committed, servers } = film.run.world;
-      const texts = client.wishes.map(({ text }) => text);
+      const texts = client.records.map(({ text }) => text);
       expect(client.open).toBeNull();
       expect(committed.flatMap((entry) => textOf(entry) ?? [])).toEqual(texts);
       for (const { disk } of servers) expect(disk.log).toEqual(committed);

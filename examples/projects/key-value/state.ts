@@ -1,4 +1,4 @@
-/** A record of the log: a wish to change a key, which is granted if its condition holds. */
+/** A record of the log: a request to change a key, which is granted if its condition holds. */
 export interface Command {
   readonly key: string;
   /** Without it the key is deleted. */

@@ -4,7 +4,7 @@ import { mediaTypes, type ReadFormat } from "../../protocol/http/media-type.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 
 /** A media range of `Accept`. */
-interface Wish {
+interface MediaRange {
   readonly type: string;
   readonly q: number;
 }
@@ -41,17 +41,17 @@ function formatFor(c: Context): ReadFormat | undefined {
 }
 
 /** The first format with the highest weight. Empty: no format is accepted. */
-function best(wishes: readonly Wish[]): string {
-  const weights = formats.map((format) => quality(mediaTypes[format], wishes));
+function best(accepted: readonly MediaRange[]): string {
+  const weights = formats.map((format) => quality(mediaTypes[format], accepted));
   const top = Math.max(...weights);
   return top > 0 ? (formats[weights.indexOf(top)] ?? "") : "";
 }
 
 /** The weight of a type comes from the most specific range that matches. */
-function quality(type: string, wishes: readonly Wish[]): number {
+function quality(type: string, accepted: readonly MediaRange[]): number {
   const [main] = type.split("/");
   // An event stream never ends, so a client must ask for it by name.
   const ranges = type === mediaTypes.events ? [type] : [type, `${main}/*`, "*/*"];
-  const match = ranges.map((range) => wishes.find((wish) => wish.type.toLowerCase() === range)).find(Boolean);
+  const match = ranges.map((range) => accepted.find((one) => one.type.toLowerCase() === range)).find(Boolean);
   return match?.q ?? 0;
 }

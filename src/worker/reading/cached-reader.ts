@@ -13,18 +13,18 @@ import { STRANGERS } from "../auth/strangers.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { noRoom, workingSets } from "../http/payer.ts";
 import {
+  type CacheKey,
   cacheOf,
   freshS,
   METADATA_HEADER,
   type PageCache,
   type PageMetadata,
-  readWish,
+  readUncached,
   requestOf,
-  type Wish,
 } from "./page-cache.ts";
 import { mayGrow, type OpenBell, type Pages } from "./page-reader.ts";
 
-type Options = Pick<Wish, "limit" | "max_bytes" | "until"> & { readonly timeout_ms: number };
+type Options = Pick<CacheKey, "limit" | "max_bytes" | "until"> & { readonly timeout_ms: number };
 
 /** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
 const callsMax = 28;
@@ -62,7 +62,7 @@ export class CachedReader implements Pages {
   readonly #api: Api;
   readonly #openBell: OpenBell;
   readonly #options: Options;
-  readonly #subject: Pick<Wish, "cluster" | "log" | "tenant">;
+  readonly #subject: Pick<CacheKey, "cluster" | "log" | "tenant">;
   #calls = 0;
   #emptyPolls = 0;
   /** The log's first record, if a read has found earlier ones trimmed. */
@@ -86,8 +86,8 @@ export class CachedReader implements Pages {
     const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
     // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
-    const wish = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
-    const { page, index } = await this.#read(wish);
+    const key = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
+    const { page, index } = await this.#read(key);
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
@@ -110,12 +110,12 @@ export class CachedReader implements Pages {
   close(): void {}
 
   /** Throws the problems of a read. A stranger gets the refusal of its token for each log that is not public. */
-  async #read(wish: Wish): Promise<FoundPage> {
+  async #read(key: CacheKey): Promise<FoundPage> {
     const cache = cacheOf(this.#c);
     try {
-      if (cache !== null) return await this.#readCached(cache, wish);
+      if (cache !== null) return await this.#readCached(cache, key);
       this.#calls += 1;
-      return await readWish(wish, this.#c, this.#api, this.#openBell, this.#options.timeout_ms);
+      return await readUncached(key, this.#c, this.#api, this.#openBell, this.#options.timeout_ms);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
@@ -128,8 +128,8 @@ export class CachedReader implements Pages {
    * Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
    * last, so no request holds them while it waits.
    */
-  async #readCached(cache: PageCache, wish: Wish): Promise<FoundPage> {
-    let kept = await this.#open(cache, { ...wish, afterTrim: this.#earliest });
+  async #readCached(cache: PageCache, key: CacheKey): Promise<FoundPage> {
+    let kept = await this.#open(cache, { ...key, afterTrim: this.#earliest });
     try {
       if (!kept.isSettled) return await this.#load(kept);
       const head = await this.#open(cache, {
@@ -141,11 +141,11 @@ export class CachedReader implements Pages {
       const { page: present } = await this.#load(head);
       if (kept.life !== head.life) {
         discard(kept);
-        kept = await this.#open(cache, { ...wish, life: head.life });
+        kept = await this.#open(cache, { ...key, life: head.life });
       }
       // A page that was read after the head needs no proof.
       if (kept.life !== head.life || kept.index >= head.index) return await this.#load(kept);
-      assertWithin(wish.from, present, wish.log);
+      assertWithin(key.from, present, key.log);
       const { from, next, complete, batches } = (await this.#load(kept)).page;
       return { page: { ...present, from, next, complete, batches }, index: head.index };
     } finally {
@@ -153,10 +153,10 @@ export class CachedReader implements Pages {
     }
   }
 
-  async #open(cache: PageCache, wish: Wish): Promise<UnreadPage> {
+  async #open(cache: PageCache, key: CacheKey): Promise<UnreadPage> {
     this.#calls += 1;
-    const waitMs = Math.max(0, (wish.endsAt ?? 0) - this.#api.world.now());
-    const response = await this.#inTime(cache.fetch(requestOf(wish)), waitMs);
+    const waitMs = Math.max(0, (key.endsAt ?? 0) - this.#api.world.now());
+    const response = await this.#inTime(cache.fetch(requestOf(key)), waitMs);
     const metadata = response.headers.get(METADATA_HEADER);
     if (metadata !== null) return { ...(JSON.parse(metadata) as PageMetadata), response };
     throw await this.#inTime(problemIn(response));

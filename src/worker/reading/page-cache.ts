@@ -23,8 +23,8 @@ export const FRESH_S = 2;
 /** How long the cache keeps a settled page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
 export const SETTLED_S = 3_600;
 
-/** What a reader asks the cache for. All of it is in the URL, so it is the key. The reader's token is checked before. */
-export interface Wish {
+/** What a reader asks the cache for. All of it is in the URL. The reader's token is checked before. */
+export interface CacheKey {
   /** Only changes the key, so that no page of an earlier cluster is served under a new name. */
   readonly cluster: string;
   readonly log: string;
@@ -61,8 +61,8 @@ export interface PageCache {
   purge(tag: string): Promise<void>;
 }
 
-export const requestOf = (wish: Wish): Request =>
-  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(wish))}`);
+export const requestOf = (key: CacheKey): Request =>
+  new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`);
 
 /** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
@@ -84,25 +84,25 @@ export const freshS = ({ state }: Page): number =>
   (state.ttlSeconds ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
 
 /** Answers a request of `requestOf` with a packed `Page`, or with a problem, which no cache keeps. */
-export async function answerWish(
+export async function answerMiss(
   request: Request,
   env: Env,
   api: Api,
   openBell: OpenBell,
 ): Promise<Response> {
   try {
-    const wish: Wish = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
+    const key: CacheKey = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
     const c = new Context<AppEnv>(request, { env });
-    c.set("tenant", wish.tenant);
-    if (wish.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).place(wish)));
-    const { page, index, life } = await readWish(wish, c, api, openBell, TIMEOUT_MS);
-    const isSettled = (wish.life ?? life) === life && isFinal(wish.from, page);
+    c.set("tenant", key.tenant);
+    if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).place(key)));
+    const { page, index, life } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
+    const isSettled = (key.life ?? life) === life && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
     const metadata: PageMetadata = { index, life, isSettled, bytes: body.length };
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
       "Cache-Control": `s-maxage=${isSettled ? SETTLED_S : freshS(page)}`,
-      "Cache-Tag": `${wish.cluster}/${wish.log}`,
+      "Cache-Tag": `${key.cluster}/${key.log}`,
       [METADATA_HEADER]: JSON.stringify(metadata),
     };
     return new Response(body, { headers });
@@ -114,19 +114,19 @@ export async function answerWish(
 }
 
 /** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
-export async function readWish(
-  wish: Wish,
+export async function readUncached(
+  key: CacheKey,
   c: Context<AppEnv>,
   api: Api,
   openBell: OpenBell,
   timeoutMs: number,
 ): Promise<FoundPage & Pick<PageMetadata, "life">> {
   const { world } = api;
-  const { log, from, tenant, endsAt = 0 } = wish;
+  const { log, from, tenant, endsAt = 0 } = key;
   const onlyPublic = tenant === STRANGERS;
   const call = callOf(c, world, timeoutMs);
   const cluster = await clusterFor(api, call);
-  const options = { ...wish, ...newest, timeout_ms: timeoutMs, onlyPublic };
+  const options = { ...key, ...newest, timeout_ms: timeoutMs, onlyPublic };
   const reader = new PageReader(c, { api, call, cluster }, log, options, openBell);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const life = `${reader.shard.name} ${page.log} ${page.state.changedAt.life}`;

@@ -69,16 +69,17 @@ export const createStream = route({
   },
   async handle({ c, params: { path: name }, headers, grant, context }) {
     const expiry = expiryOf(headers);
-    const wish = forkWishOf(headers, (path) => sourceName(c, path));
+    const asked = forkRequestOf(headers, (path) => sourceName(c, path));
     const given = contentTypeOf(c.req.raw.headers);
-    if (wish !== null) assertMayFork(grant, wish.sourceName);
+    if (asked !== null) assertMayFork(grant, asked.sourceName);
     const body = await readMessages(c.req.raw);
     const ctx = await context();
     // If a fork has no source, the leader reports that.
-    const source = given === null && wish !== null ? await stateOf(ctx, wish.sourceName) : null;
-    const contentType = given ?? (wish === null ? DEFAULT_TYPE : (source?.contentType ?? null));
+    const source = given === null && asked !== null ? await stateOf(ctx, asked.sourceName) : null;
+    const contentType = given ?? (asked === null ? DEFAULT_TYPE : (source?.contentType ?? null));
     const records = toRecords(body, contentType);
-    const { fork, first } = wish === null ? { fork: null, first: [] } : await forked(ctx, contentType, wish);
+    const { fork, first } =
+      asked === null ? { fork: null, first: [] } : await forked(ctx, contentType, asked);
     const settings = { ...plainSettings, ...expiry, contentType };
     const { "stream-closed": closed } = headers;
     const batch = toBatch([...first, ...records]);
@@ -117,7 +118,7 @@ export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | 
 }
 
 /** The source of a fork. Without an anchor, the fork has all of the source. */
-interface ForkWish {
+interface ForkRequest {
   readonly sourceName: string;
   readonly anchor: number | null;
   /** How many messages, or bytes, after the anchor the fork begins. */
@@ -130,7 +131,7 @@ interface ForkWish {
  * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the problem
  * `invalid-request`.
  */
-export function forkWishOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkWish | null {
+export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkRequest | null {
   const {
     "stream-forked-from": from,
     "stream-fork-offset": anchor,
@@ -150,10 +151,10 @@ const nowhere = Number.MAX_SAFE_INTEGER;
  * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
  * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
  */
-async function forked(ctx: RequestContext, contentType: string | null, { byte, ...wish }: ForkWish) {
-  const { sourceName, anchor } = wish;
-  const subOffset = wish.subOffset + byte;
-  const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...wish, subOffset, at }, first });
+async function forked(ctx: RequestContext, contentType: string | null, { byte, ...asked }: ForkRequest) {
+  const { sourceName, anchor } = asked;
+  const subOffset = asked.subOffset + byte;
+  const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...asked, subOffset, at }, first });
   if (subOffset === 0) return cut(null);
   if (anchor === null) return cut(nowhere);
   // JSON has no offsets within a record, because its sub-offset counts messages.

@@ -8,7 +8,7 @@ import { createApi } from "../../../src/routing/context.ts";
 import { StandInCache } from "../../../src/tools/strict/cache.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { SMALL_BYTES } from "../../../src/worker/http/payer.ts";
-import { answerWish } from "../../../src/worker/reading/page-cache.ts";
+import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { FakeNodes } from "../../worker/api/fake-nodes.ts";
 import { unreachable } from "../../worker/api/harness.ts";
@@ -53,7 +53,7 @@ const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, s
 const app = createWholeApp(api);
 const cache = new StandInCache(() => now);
 const TimberlineCache = {
-  fetch: (request: Request) => cache.fetch(request, () => answerWish(request, env, api, async () => null)),
+  fetch: (request: Request) => cache.fetch(request, () => answerMiss(request, env, api, async () => null)),
   purge: async () => {},
 };
 const execution = { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { Problem } from "../../../src/protocol/http/problem.ts";
-import { createHeaders, expiryOf, forkWishOf } from "../../../src/worker/streams/create-stream.ts";
+import { createHeaders, expiryOf, forkRequestOf } from "../../../src/worker/streams/create-stream.ts";
 
 const offset = "0000000000000007_0000000000000000";
 const expiry = (headers: Record<string, string>) => expiryOf(createHeaders.parse(headers));
 const fork = (headers: Record<string, string>) =>
-  forkWishOf(createHeaders.parse(headers), (path) => path.slice("/v1/stream/".length));
+  forkRequestOf(createHeaders.parse(headers), (path) => path.slice("/v1/stream/".length));
 const isRefused = (headers: Record<string, string>): boolean => !createHeaders.safeParse(headers).success;
 
 describe("the expiry of a stream", () => {
