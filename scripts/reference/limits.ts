@@ -23,7 +23,7 @@ import {
   PREFIX_LINKS_MAX,
   SUBSCRIPTIONS_MAX,
 } from "../../src/protocol/subscriptions/configuration.ts";
-import { NODES_MAX } from "../../src/routing/cluster.ts";
+import { NODES_MAX } from "../../src/routing/shard.ts";
 import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
 import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
 import { MESSAGES_MAX } from "../../src/worker/streams/messages.ts";

@@ -55,7 +55,7 @@ const tenantsMax = 20;
 type Input = () => void;
 
 /**
- * The drive loop of a node that takes part in a cluster. It feeds consensus, does the writes that consensus asks for, then
+ * The drive loop of a node that takes part in a shard. It feeds consensus, does the writes that consensus asks for, then
  * sends its messages and answers waiting requests. All inputs that arrive during a write form one cycle, which has one
  * transaction and one round of messages.
  */
@@ -97,7 +97,7 @@ export class Member {
   #syncs = 0;
   /** Whether a timer waits for the next removal of dead rows. */
   #isRemoving = false;
-  /** Whether only the node's own work kept its cluster awake in the last cycle. */
+  /** Whether only the node's own work kept its shard awake in the last cycle. */
   #isKeptAwake = false;
 
   constructor(host: Host, options: NodeOptions, boot: Boot) {
@@ -314,7 +314,7 @@ export class Member {
     return [new Archiver(parts, archive, notes), new Reclaimer(parts, archive, notes)];
   }
 
-  /** Does the chores: at each alarm, and at a leader once more before its cluster sleeps. */
+  /** Does the chores: at each alarm, and at a leader once more before its shard sleeps. */
   #doChores(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
     this.#replacer.review();

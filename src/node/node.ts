@@ -32,7 +32,7 @@ import { Founding } from "./splits/founding.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 
 /**
- * One node, which may not belong to a cluster yet. It is synchronous throughout; `Host` is the world around it.
+ * One node, which may not belong to a shard yet. It is synchronous throughout; `Host` is the world around it.
  *
  * After an exception from any method, or from a callback that the host was given, memory and disk may differ. The host must
  * then call `noteDamage`, drop this object, and make a new one from storage.
@@ -84,12 +84,12 @@ export class Node {
       this.#founding = new Founding(this.#host, this.#options, boot, origin, () => this.#load());
   }
 
-  /** Null for a node that belongs to no cluster. */
+  /** Null for a node that belongs to no shard. */
   get identity(): Identity | null {
     return this.#boot?.identity ?? null;
   }
 
-  /** The members, as far as this node knows; null for a node that belongs to no cluster. */
+  /** The members, as far as this node knows; null for a node that belongs to no shard. */
   get configuration(): Configuration | null {
     return (
       this.#member?.raft.state.configuration ?? (this.#damaged?.known ?? this.identity)?.configuration ?? null
@@ -132,7 +132,7 @@ export class Node {
 
   /**
    * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
-   * starts now, because the messages show that its cluster has started. At a node of a new shard they wait for its birth.
+   * starts now, because the messages show that its shard has started. At a node of a new shard they wait for its birth.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
@@ -206,7 +206,7 @@ export class Node {
     else this.#founding.called(request, waitMs, report);
   }
 
-  /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a cluster. */
+  /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a shard. */
   get replica(): Replica | null {
     return this.#member?.replica ?? null;
   }
@@ -228,12 +228,12 @@ export class Node {
     this.#damaged?.alarm();
   }
 
-  /** What the node has counted; null while it takes no part in a cluster. */
+  /** What the node has counted; null while it takes no part in a shard. */
   get measures(): MemberMeasures | null {
     return this.#member?.measures ?? null;
   }
 
-  /** Null for a node that belongs to no cluster. */
+  /** Null for a node that belongs to no shard. */
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };

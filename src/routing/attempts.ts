@@ -137,7 +137,7 @@ export class Attempts {
     return true;
   }
 
-  /** Whether to set up the nodes instead of the next pause. True only once, when they belong to no cluster yet. */
+  /** Whether to set up the nodes instead of the next pause. True only once, when they belong to no shard yet. */
   takeBootstrap(): boolean {
     if (this.#last !== "no-such-cluster" || this.#hasBootstrapped) return false;
     this.#hasBootstrapped = true;

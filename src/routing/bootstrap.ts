@@ -7,28 +7,28 @@ import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
-import { type Cluster, inIdentity, shardsOf, witnessOf } from "./cluster.ts";
+import { inIdentity, type Shard, shardsOf, witnessOf } from "./shard.ts";
 import { membersFound, type Survey, statusOf, survey, tryWitness } from "./survey.ts";
 import type { Nodes } from "./world.ts";
 
 /**
- * Makes the nodes of a cluster members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
+ * Makes the nodes of a shard members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
  * first, so if two callers name different regions, one fails. It also fixes the number of shards, so the other shards come
  * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems
  * `node-lost` and `cluster-incomplete`.
  */
-export async function bootstrap(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<void> {
-  const incomplete = `Not all nodes of the cluster ${cluster.name} could be reached.`;
-  await reachingAll(timeoutMs, setUpAll(nodes, cluster, timeoutMs), incomplete);
+export async function bootstrap(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
+  const incomplete = `Not all nodes of the cluster ${shard.name} could be reached.`;
+  await reachingAll(timeoutMs, setUpAll(nodes, shard, timeoutMs), incomplete);
 }
 
-async function setUpAll(nodes: Nodes, cluster: Cluster, timeoutMs: number): Promise<void> {
+async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
   // A shard that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
-  if (!shardsOf(cluster).some(({ name }) => name === cluster.name)) return;
-  const shards = await setUp(nodes, cluster, timeoutMs);
+  if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
+  const shards = await setUp(nodes, shard, timeoutMs);
   // A later shard is set up alone if an earlier bootstrap did not come to it.
-  const others = clusterNameOf(cluster.name) === cluster.name ? shardsOf(cluster, shards).slice(1) : [];
-  await Promise.all(others.map((shard) => setUp(nodes, shard, timeoutMs)));
+  const others = clusterNameOf(shard.name) === shard.name ? shardsOf(shard, shards).slice(1) : [];
+  await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
 }
 
 /** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
@@ -43,33 +43,33 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
 }
 
 /** Returns how many shards the cluster has. That may differ from the configured number. */
-async function setUp(nodes: Nodes, wanted: Cluster, timeoutMs: number): Promise<number> {
+async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<number> {
   const seen = await survey(nodes, wanted.members, timeoutMs);
   const shards = shardsSeen(seen) ?? wanted.shards;
-  const cluster = { ...wanted, shards };
-  const present = membersFound(seen, cluster);
+  const shard = { ...wanted, shards };
+  const present = membersFound(seen, shard);
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
-  const isOther = seen.statuses.some(({ identity }) => String(identity.regions) !== String(cluster.regions));
-  if (isOther) throw begunOtherwise(cluster);
+  const isOther = seen.statuses.some(({ identity }) => String(identity.regions) !== String(shard.regions));
+  if (isOther) throw begunOtherwise(shard);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
-  if (empty.length > 0 && (hasStarted || (await nodes.witness(witnessOf(cluster), null)) !== null)) {
+  if (empty.length > 0 && (hasStarted || (await nodes.witness(witnessOf(shard), null)) !== null)) {
     // The others may still wait for their start, and they can serve without the lost ones.
     await Promise.all(
       present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
     );
-    await assertNoneLost(nodes, cluster, empty);
+    await assertNoneLost(nodes, shard, empty);
   }
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;
   // A node that is not empty may have voted. If it lost its storage now, another call would set it up again.
   const [first, ...others] = empty;
-  if (first !== undefined) await prepare(nodes, cluster, first);
-  await Promise.all(others.map((member) => prepare(nodes, cluster, member)));
-  await nodes.witness(witnessOf(cluster), { shards, lastId: cluster.members.length });
-  await Promise.all(cluster.members.map((member) => startPrepared(nodes, member)));
+  if (first !== undefined) await prepare(nodes, shard, first);
+  await Promise.all(others.map((member) => prepare(nodes, shard, member)));
+  await nodes.witness(witnessOf(shard), { shards, lastId: shard.members.length });
+  await Promise.all(shard.members.map((member) => startPrepared(nodes, member)));
   return shards;
 }
 
@@ -86,7 +86,7 @@ function phaseOf({ found }: Survey, id: NodeId): Status["phase"] | null {
  * Throws the problem `node-lost` for members that were `empty`, although all nodes of their shard have been prepared. Such a node
  * has lost its votes. It is asked again, because another caller may have set it up meanwhile.
  */
-async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly NodeAddress[]): Promise<void> {
+async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly NodeAddress[]): Promise<void> {
   const again = await Promise.all(empty.map((member) => nodes.status(member)));
   const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
   if (lost.length === 0) return;
@@ -94,16 +94,16 @@ async function assertNoneLost(nodes: Nodes, { name }: Cluster, empty: readonly N
   throw new Problem("node-lost", detail, { members: { nodes: lost } });
 }
 
-async function prepare(nodes: Nodes, cluster: Cluster, member: NodeAddress): Promise<void> {
-  const identity = bootstrapIdentity(cluster.name, member.id, cluster.regions);
-  if (await nodes.prepare(member, { ...identity, ...inIdentity(cluster.shards) })) return;
-  throw begunOtherwise(cluster);
+async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise<void> {
+  const identity = bootstrapIdentity(shard.name, member.id, shard.regions);
+  if (await nodes.prepare(member, { ...identity, ...inIdentity(shard.shards) })) return;
+  throw begunOtherwise(shard);
 }
 
 /** Starts a prepared node. Throws the problem `node-lost`. */
 export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<void> {
   if (await nodes.start(member)) return;
-  const detail = `Node ${member.id} of the cluster ${member.cluster} lost its storage while it was set up.`;
+  const detail = `Node ${member.id} of the cluster ${member.shard} lost its storage while it was set up.`;
   throw new Problem("node-lost", detail, { members: { nodes: [member.id] } });
 }
 
@@ -111,14 +111,14 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
 const signTimeoutMs = 1_000;
 
 /**
- * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a cluster, and asks
+ * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
  * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
  * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a shard that was split off too.
  * The witness learns the numbers of all nodes, with those that are being `added`.
  */
 export async function leaveSigns(
   nodes: Nodes,
-  shard: Cluster,
+  shard: Shard,
   placed: Pick<Identity, "configuration" | "configurationIndex">,
   added: readonly NodeAddress[] = [],
 ): Promise<void> {
@@ -139,5 +139,5 @@ export async function leaveSigns(
 }
 
 /** The problem if the variables have changed since the bootstrap began. */
-const begunOtherwise = ({ name }: Cluster): Problem =>
+const begunOtherwise = ({ name }: Shard): Problem =>
   new Problem("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);

@@ -13,18 +13,18 @@ import type {
   QueryResult,
 } from "../protocol/transport/requests.ts";
 import { reachingAll } from "./bootstrap.ts";
-import { type Cluster, ownCluster } from "./cluster.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
+import { firstShard, type Shard } from "./shard.ts";
 import { type Found, type LogQuery, Shards } from "./shards.ts";
 import { Roster } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
-/** A request together with its cluster. All of its calls to the cluster share one deadline. */
+/** A request together with its shard. All of its calls to the cluster share one deadline. */
 export interface RequestContext {
   readonly api: Api;
   readonly call: Call;
-  readonly cluster: Cluster;
+  readonly shard: Shard;
 }
 
 /** How long the check of a changed jurisdiction may take, ms. */
@@ -34,18 +34,18 @@ const checkMs = 5_000;
 const jurisdictions = new WeakMap<Api, string>();
 
 /**
- * The cluster of a call. An isolate can outlive a change of `JURISDICTION`. It then knows other shards, and would go to their
+ * The first shard, for a call. An isolate can outlive a change of `JURISDICTION`. It then knows other shards, and would go to their
  * objects at once. So it asks the first nodes, which notice a wrong jurisdiction. Throws the problem `misconfigured`.
  */
-export async function clusterFor(api: Api, { env, nodes }: Call): Promise<Cluster> {
-  const cluster = ownCluster(env);
+export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
+  const shard = firstShard(env);
   const { JURISDICTION: jurisdiction = "" } = env;
   if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
-    const asked = Promise.all(cluster.members.map((member) => nodes.status(member)));
+    const asked = Promise.all(shard.members.map((member) => nodes.status(member)));
     await reachingAll(checkMs, asked, "JURISDICTION has changed, and can't be checked now.");
   }
   jurisdictions.set(api, jurisdiction);
-  return cluster;
+  return shard;
 }
 
 /** The time until a call's deadline, ms. */
@@ -84,22 +84,22 @@ export const notOlderThan = (index: number): Freshness => ({ consistency: "local
 
 /** Asks about one log, without a wait. Throws the problems of `Router.query`. */
 export function ask<Q extends LogQuery>(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<Found<Q>> {
   const request = requestOf(query, fresh);
-  return api.shards.query(call, cluster, query.name, () => request);
+  return api.shards.query(call, shard, query.name, () => request);
 }
 
 /** Asks the context's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as `ask`. */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   query: Q,
   fresh: Freshness,
 ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
   const request = requestOf(query, fresh);
-  return api.router.query(call, cluster, () => request);
+  return api.router.query(call, shard, () => request);
 }
 
 const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshness): QueryRequest<Q> => ({
@@ -119,10 +119,10 @@ export function inEachShard<T>(
   work: (shard: RequestContext) => Promise<T>,
 ): Promise<readonly T[]> {
   const { roster } = ctx.api;
-  const known = (): readonly Cluster[] => roster.shards(ctx.cluster) ?? [ctx.cluster];
+  const known = (): readonly Shard[] => roster.shards(ctx.shard) ?? [ctx.shard];
   return inEach(
     () => known().map(({ name }) => name),
-    (name) => work({ ...ctx, cluster: known().find((shard) => shard.name === name) ?? ctx.cluster }),
+    (name) => work({ ...ctx, shard: known().find((shard) => shard.name === name) ?? ctx.shard }),
   );
 }
 
@@ -155,11 +155,11 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
 
 /** The outcome of a command. Throws the problems of `Router.command`, and those of refusals. */
 export async function carryOut<C extends Command>(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   command: C,
   explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
 ): Promise<DoneOutcome<C>> {
-  const outcome = await api.shards.command(call, cluster, command);
+  const outcome = await api.shards.command(call, shard, command);
   if (!isRefused(outcome)) return outcome;
   const { refusal }: Refused = outcome;
   throw explain(refusal, command.name);

@@ -2,7 +2,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/transport/time.ts";
-import type { Cluster } from "./cluster.ts";
+import type { Shard } from "./shard.ts";
 
 /**
  * How long a node may be silent before another one is asked too, ms: 400 by default, two round trips between continents (decision 33).
@@ -121,8 +121,7 @@ export class SilentNodes {
 
   /** A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
-    for (const name of this.#leaderless)
-      if (name.startsWith(`${node.cluster}/`)) this.#leaderless.delete(name);
+    for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
     const service = this.#serviceOf(node);
     service.servedAt = now;
     service.usualMs += (Math.min(tookMs, hedgeMs) - service.usualMs) / 8;
@@ -183,7 +182,7 @@ export class SilentNodes {
   }
 
   /** The members that did not seem to lead when last asked. A node that follows one of them should ping it. */
-  suspectsIn({ members }: Cluster): readonly NodeId[] {
+  suspectsIn({ members }: Shard): readonly NodeId[] {
     if (this.#probeAt.size + this.#leaderless.size === 0) return [];
     return members
       .filter((one) => this.isSuspect(one) || this.#leaderless.has(nameOf(one)))
@@ -200,7 +199,7 @@ export class SilentNodes {
   }
 
   /** Whether to survey a shard. True once in `surveyMs`, while all its members are silent or know no leader. */
-  takeSurvey({ name, members }: Cluster, now: number): boolean {
+  takeSurvey({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#surveyAt.delete(name);
       return false;
@@ -219,4 +218,4 @@ export class SilentNodes {
   }
 }
 
-const nameOf = ({ cluster, id }: NodeAddress): string => `${cluster}/${id}`;
+const nameOf = ({ shard, id }: NodeAddress): string => `${shard}/${id}`;

@@ -60,7 +60,7 @@ const markers = [1, 2, 3];
  * would take the cluster for a new one: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
  */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
-  if (firstSlotOf(empty.cluster) === 0 && markers.includes(empty.id)) await ask(env, empty, false);
+  if (firstSlotOf(empty.shard) === 0 && markers.includes(empty.id)) await ask(env, empty, false);
 }
 
 /**
@@ -68,7 +68,7 @@ export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress):
  * as `assertSameJurisdiction`.
  */
 export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
-  if (firstSlotOf(node.cluster) !== 0 || node.id !== 1 || inForce(env) === "") return;
+  if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
   // The witness of a cluster without a jurisdiction knows of it even if its first nodes are empty.
   await ask(env, { ...node, id: 0 }, false);
   // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
@@ -78,7 +78,7 @@ export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promis
 /** Erases the marks of a purged cluster. Throws `TransportError`. */
 export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): Promise<void> {
   if (inForce(env) !== "")
-    await Promise.all(markers.map((id) => eraseNode(env.NODES, { cluster, id, region: "" })));
+    await Promise.all(markers.map((id) => eraseNode(env.NODES, { shard: cluster, id, region: "" })));
 }
 
 /** The jurisdiction that the objects really are in; empty: none. */
@@ -90,8 +90,8 @@ async function ask(env: NodesEnv, marker: NodeAddress, marks: boolean): Promise<
   if (found === null || found === own) return;
   const detail =
     found === ""
-      ? `The cluster ${marker.cluster} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
-      : `The cluster ${marker.cluster} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
+      ? `The cluster ${marker.shard} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
+      : `The cluster ${marker.shard} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
   throw new Problem(
     "misconfigured",
     `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,

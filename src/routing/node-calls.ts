@@ -14,9 +14,9 @@ import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, failureProblem, isFinal, lost, shardLost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
-import type { Cluster } from "./cluster.ts";
 import { HedgedCalls, hedgeMsOf, SilentNodes } from "./hedging.ts";
 import { distance } from "./regions.ts";
+import type { Shard } from "./shard.ts";
 import {
   isLed,
   nodesSeenBy,
@@ -46,13 +46,13 @@ export class NodeCalls {
   }
 
   /**
-   * Wakes a follower. If the leader died while the cluster slept, a follower must be awake to find that out and start an
+   * Wakes a follower. If the leader died while the shard slept, a follower must be awake to find that out and start an
    * election.
    */
-  async wake(call: Call, cluster: Cluster, node: NodeAddress): Promise<void> {
+  async wake(call: Call, shard: Shard, node: NodeAddress): Promise<void> {
     const timeoutMs = Math.min(wakeMs, call.deadline - this.world.now());
     if (timeoutMs > 0)
-      await this.ask(call, cluster, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
+      await this.ask(call, shard, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
   }
 
   /**
@@ -61,12 +61,12 @@ export class NodeCalls {
    */
   async toAny<R extends QueryRequest | { readonly kind: "leader" }>(
     call: Call,
-    cluster: Cluster,
+    shard: Shard,
     attempts: Attempts,
     build: () => R,
   ): Promise<Answered<DoneAnswer<R>>> {
     const calls = new HedgedCalls<Answered<AnswerOf<R>>>();
-    let present = this.roster.present(cluster);
+    let present = this.roster.present(shard);
     let order = this.readers(call, present);
     // After some failures each node is asked only once: neither an overloaded node nor an archive that is down should get more requests.
     let isHopeless = false;
@@ -84,7 +84,7 @@ export class NodeCalls {
         const isHedge = calls.size > 0 || attempts.isHedge;
         calls.start(node, async (onSlow) => ({
           node,
-          answer: await this.ask(call, cluster, target, request, ms, onSlow, isHedge),
+          answer: await this.ask(call, shard, target, request, ms, onSlow, isHedge),
         }));
         break;
       }
@@ -93,18 +93,18 @@ export class NodeCalls {
       if (event === "slow") continue;
       const { answer, node } = event;
       if (answer.kind !== "failure") return { answer, node };
-      if (answer.reason === "moved") throw failureProblem("moved", cluster.name);
+      if (answer.reason === "moved") throw failureProblem("moved", shard.name);
       attempts.note(
         ["outcome-unknown", "timeout"].includes(answer.reason) ? ifLost : answer.reason,
         answer.limit,
       );
       // Another request may have learned of newer members meanwhile.
-      const hasNewMembers = this.roster.present(cluster) !== present;
+      const hasNewMembers = this.roster.present(shard) !== present;
       isHopeless = isFinal(answer) || answer.reason === "archive-unavailable";
       if (!isHopeless || hasNewMembers || at < order.length)
-        await this.pause(call, cluster, attempts, hasNewMembers);
-      if (this.roster.present(cluster) === present) continue;
-      present = this.roster.present(cluster);
+        await this.pause(call, shard, attempts, hasNewMembers);
+      if (this.roster.present(shard) === present) continue;
+      present = this.roster.present(shard);
       order = this.readers(call, present);
       at = 0;
     }
@@ -114,16 +114,16 @@ export class NodeCalls {
    * Finds out in the background whether silent members are back. A probe ends with its client's request. That is long enough for
    * a node that is nearer than the one which serves the request, and only such a node is missed.
    */
-  probe(call: Call, cluster: Cluster): void {
-    for (const node of this.roster.present(cluster).members)
-      if (this.silent.takeProbe(node, this.world.now())) void this.isThere(call, cluster, node);
+  probe(call: Call, shard: Shard): void {
+    for (const node of this.roster.present(shard).members)
+      if (this.silent.takeProbe(node, this.world.now())) void this.isThere(call, shard, node);
   }
 
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
-  isThere(call: Call, cluster: Cluster, node: NodeAddress): Promise<boolean> {
+  isThere(call: Call, shard: Shard, node: NodeAddress): Promise<boolean> {
     const asked = this.ask(
       { ...call, carried: {} },
-      cluster,
+      shard,
       { node, mayHandOn: false },
       { kind: "leader" },
       wakeMs,
@@ -135,25 +135,25 @@ export class NodeCalls {
   }
 
   /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
-  takeSurvey(cluster: Cluster): boolean {
-    return this.silent.takeSurvey(this.roster.present(cluster), this.world.now());
+  takeSurvey(shard: Shard): boolean {
+    return this.silent.takeSurvey(this.roster.present(shard), this.world.now());
   }
 
   /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the shard. */
-  async pause(call: Call, cluster: Cluster, attempts: Attempts, isNamed: boolean): Promise<void> {
+  async pause(call: Call, shard: Shard, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later shard is created only if a node has told the number of shards. A wrong `SHARDS` would give slots a second owner.
-    const mayCreate = firstSlotOf(cluster.name) === 0 || this.roster.shards(cluster) !== null;
-    if (mayCreate && !cluster.isSplitOff && attempts.takeBootstrap())
-      return this.#create(call, cluster, attempts);
-    if (!attempts.takeSurvey(this.roster.present(cluster).members.length)) return attempts.pause(isNamed);
-    const { emptiness } = await this.survey(call, cluster, attempts.leftMs() / 2);
-    if (emptiness === "lost") throw attempts.problem(shardLost(cluster.name));
+    const mayCreate = firstSlotOf(shard.name) === 0 || this.roster.shards(shard) !== null;
+    if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap())
+      return this.#create(call, shard, attempts);
+    if (!attempts.takeSurvey(this.roster.present(shard).members.length)) return attempts.pause(isNamed);
+    const { emptiness } = await this.survey(call, shard, attempts.leftMs() / 2);
+    if (emptiness === "lost") throw attempts.problem(shardLost(shard.name));
   }
 
   /** Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
-  async #create(call: Call, cluster: Cluster, attempts: Attempts): Promise<void> {
+  async #create(call: Call, shard: Shard, attempts: Attempts): Promise<void> {
     try {
-      await bootstrap(call.nodes, this.roster.exact(cluster), attempts.leftMs() / 2);
+      await bootstrap(call.nodes, this.roster.exact(shard), attempts.leftMs() / 2);
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
       const { cause } = error;
@@ -169,7 +169,7 @@ export class NodeCalls {
    */
   async survey(
     call: Call,
-    cluster: Cluster,
+    shard: Shard,
     timeoutMs: number,
     heard?: (status: Status) => void,
   ): Promise<Survey> {
@@ -177,31 +177,30 @@ export class NodeCalls {
     // Each answer counts at once, because a search may not end in time.
     const learn = (status: Status): void => {
       heard?.(status);
-      this.#learnFrom(cluster, status);
+      this.#learnFrom(shard, status);
     };
-    const { members } = this.roster.present(cluster);
+    const { members } = this.roster.present(shard);
     // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
     const others: Others = async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
       if (isLed(found)) return;
-      const witnessed = await tryWitness(call.nodes, cluster, null, (until - this.world.now()) / 2);
-      await ask([...cluster.members, ...nodesSeenBy(witnessed, cluster)], until - this.world.now());
+      const witnessed = await tryWitness(call.nodes, shard, null, (until - this.world.now()) / 2);
+      await ask([...shard.members, ...nodesSeenBy(witnessed, shard)], until - this.world.now());
     };
     const seen = await survey(call.nodes, members, timeoutMs, learn, others, call.graceMs);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a shard that is only planned must be empty.
-    if (cluster.isSplitOff && !this.roster.shards(cluster)?.some(({ name }) => name === cluster.name))
-      return seen;
-    const searching = search(call.nodes, cluster, this.roster.present(cluster).members, learn);
+    if (shard.isSplitOff && !this.roster.shards(shard)?.some(({ name }) => name === shard.name)) return seen;
+    const searching = search(call.nodes, shard, this.roster.present(shard).members, learn);
     const found = await orElse(until - this.world.now(), searching, null);
-    if (found?.shards) this.roster.learnShards(cluster, found.shards);
+    if (found?.shards) this.roster.learnShards(shard, found.shards);
     return found?.seen ?? seen;
   }
 
-  #learnFrom(cluster: Cluster, { configuration, configurationIndex: index, commitIndex }: Status): void {
+  #learnFrom(shard: Shard, { configuration, configurationIndex: index, commitIndex }: Status): void {
     // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
     const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
-    this.roster.learn(cluster, { members: votersIn(configuration), configurationIndex });
+    this.roster.learn(shard, { members: votersIn(configuration), configurationIndex });
   }
 
   /**
@@ -210,7 +209,7 @@ export class NodeCalls {
    */
   async ask<R extends Request>(
     call: Call,
-    cluster: Cluster,
+    shard: Shard,
     { node, mayHandOn }: Target,
     request: R,
     timeoutMs: number,
@@ -221,10 +220,10 @@ export class NodeCalls {
     const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
     // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
-    const probe = request.kind === "leader" ? undefined : () => this.isThere(call, cluster, node);
+    const probe = request.kind === "leader" ? undefined : () => this.isThere(call, shard, node);
     const slow = onSlow && this.silent.watch(node, { ...watched, onSlow, probe });
-    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(cluster) };
-    const suspects = this.silent.suspectsIn(this.roster.present(cluster)).filter((id) => id !== node.id);
+    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(shard) };
+    const suspects = this.silent.suspectsIn(this.roster.present(shard)).filter((id) => id !== node.id);
     try {
       const { answer, members, shards } = await call.nodes.ask(
         node,
@@ -234,10 +233,10 @@ export class NodeCalls {
       this.silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
       if (answer.kind !== "failure" && !isLocal(request))
         this.silent.served(node, now(), now() - sentAt, hedgeMs);
-      if (members !== null) this.roster.learn(cluster, members);
+      if (members !== null) this.roster.learn(shard, members);
       const { cuts }: Answer = answer;
       if (shards !== undefined || cuts !== undefined || answer.kind !== "failure")
-        this.roster.learnShards(cluster, shards ?? 1, cuts);
+        this.roster.learnShards(shard, shards ?? 1, cuts);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
@@ -247,21 +246,19 @@ export class NodeCalls {
   }
 
   /** The members in the order in which a read tries them. */
-  protected readers(call: Call, cluster: Cluster): readonly NodeAddress[] {
+  protected readers(call: Call, shard: Shard): readonly NodeAddress[] {
     const rank = ({ id }: NodeAddress): number => (id === call.preferred ? 0 : 1);
-    const order = this.order(call, cluster).toSorted((a, b) => rank(a) - rank(b));
+    const order = this.order(call, shard).toSorted((a, b) => rank(a) - rank(b));
     return this.silent.last(order);
   }
 
   /** The members, nearest first. If the client's place is not known, the leader first. */
-  order({ place }: Call, cluster: Cluster): readonly NodeAddress[] {
+  order({ place }: Call, shard: Shard): readonly NodeAddress[] {
     if (place !== null) {
-      return cluster.members.toSorted((a, b) => distance(a.region, place) - distance(b.region, place));
+      return shard.members.toSorted((a, b) => distance(a.region, place) - distance(b.region, place));
     }
-    const leader = this.hints.leader(cluster);
-    return leader === null
-      ? cluster.members
-      : [leader, ...cluster.members.filter((member) => member !== leader)];
+    const leader = this.hints.leader(shard);
+    return leader === null ? shard.members : [leader, ...shard.members.filter((member) => member !== leader)];
   }
 }
 

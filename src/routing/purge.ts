@@ -3,8 +3,8 @@ import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import { eraseDispatcher } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { type Cluster, clusterOf, NODES_MAX, witnessOf } from "./cluster.ts";
 import { dispatchersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
+import { NODES_MAX, type Shard, shardOf, witnessOf } from "./shard.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
@@ -20,7 +20,7 @@ export interface Purged {
  * own. An object that names others is erased after them, so a call that has failed can be repeated. Throws `TransportError`, and
  * the problem `misconfigured` if the cluster is in another jurisdiction.
  */
-export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged> {
+export async function purgeCluster(call: Call, cluster: Shard): Promise<Purged> {
   const { env } = call;
   // The dispatcher refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
   await eraseDispatcher(dispatchersOf(env), cluster);
@@ -34,7 +34,7 @@ export async function purgeCluster(call: Call, cluster: Cluster): Promise<Purged
 /** Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a member or split meanwhile. */
 class Eraser {
   readonly #call: Call;
-  readonly #cluster: Cluster;
+  readonly #cluster: Shard;
   /**
    * The highest known node number of each shard, by its first slot. It begins with the slots at which shards usually begin, because
    * the nodes that knew of a split may be lost.
@@ -44,7 +44,7 @@ class Eraser {
   readonly #begun = new Map<number, Promise<void>>();
   readonly #erased: NodeAddress[] = [];
 
-  constructor(call: Call, cluster: Cluster) {
+  constructor(call: Call, cluster: Shard) {
     this.#call = call;
     this.#cluster = cluster;
   }
@@ -56,8 +56,8 @@ class Eraser {
       this.#begun.clear();
       await Promise.all([...this.#lastIds.keys()].map((slot) => this.#once(slot)));
     }
-    const slots = new Set(this.#erased.map(({ cluster }) => firstSlotOf(cluster)));
-    const nodes = new Set(this.#erased.map(({ cluster, id }) => `${cluster}/${id}`)).size;
+    const slots = new Set(this.#erased.map(({ shard }) => firstSlotOf(shard)));
+    const nodes = new Set(this.#erased.map(({ shard, id }) => `${shard}/${id}`)).size;
     return { shards: [...slots].sort((a, b) => a - b).map(shardIdAt), nodes };
   }
 
@@ -70,7 +70,7 @@ class Eraser {
   /** Erases the shards that have split off from a shard, then its nodes, then its bootstrap record. */
   async #eraseShard(slot: number): Promise<void> {
     const { env, nodes } = this.#call;
-    const shard = clusterOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
+    const shard = shardOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
     const recordAddress = witnessOf(shard);
     const erase = (addresses: readonly NodeAddress[]) =>
       Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
@@ -90,7 +90,7 @@ class Eraser {
   }
 
   /** The nodes that a shard has now. It looks beyond the highest known number, because a node is set up before it is named. */
-  async #find(shard: Cluster, recordedId: number) {
+  async #find(shard: Shard, recordedId: number) {
     const slot = firstSlotOf(shard.name);
     const found: NodeAddress[] = [];
     const plannedSlots: number[] = [];
@@ -114,8 +114,8 @@ class Eraser {
 }
 
 /** The next `length` nodes after a number. A call may be the first to reach an object, and place it, so the first ones have regions. */
-const addressesIn = ({ name, members }: Cluster, after: number, length: number): readonly NodeAddress[] =>
-  Array.from({ length }, (_, at) => members[after + at] ?? { cluster: name, id: after + at + 1, region: "" });
+const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
+  Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });
 
 /** Deletes all objects with a prefix, and returns their number. Throws `TransportError`. */
 async function empty(bucket: R2Bucket, prefix: string): Promise<number> {

@@ -63,8 +63,8 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
 };
 
 /** The problem for a number that no member has. */
-export function nodeNotFound(cluster: string, id: NodeId): Problem {
-  return new Problem("node-not-found", `The cluster ${cluster} has no node ${id}.`);
+export function nodeNotFound(shard: string, id: NodeId): Problem {
+  return new Problem("node-not-found", `The cluster ${shard} has no node ${id}.`);
 }
 
 /** Throws the problems `beyond-tail` and `trimmed` if a page can't begin where asked for. */

@@ -11,52 +11,47 @@ import type {
   Request,
 } from "../protocol/transport/requests.ts";
 import { Attempts, failureProblem, lost } from "./attempts.ts";
-import type { Cluster } from "./cluster.ts";
 import { NodeCalls } from "./node-calls.ts";
+import type { Shard } from "./shard.ts";
 import { LeaderCall, type LeaderRequest } from "./to-leader.ts";
 import type { Call } from "./world.ts";
 
 /** Sends requests to the nodes of one shard until one answers or the time is over. `Shards` finds the shard of a log. */
 export class Router extends NodeCalls {
   /** Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`. */
-  async command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
+  async command<C extends Command>(call: Call, shard: Shard, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
-    return (await this.toLeader(call, cluster, request)).outcome;
+    return (await this.toLeader(call, shard, request)).outcome;
   }
 
   /** Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or `no-leader` if it is silent. */
-  async toNode<R extends Request>(
-    call: Call,
-    cluster: Cluster,
-    id: NodeId,
-    request: R,
-  ): Promise<DoneAnswer<R>> {
-    const target = { node: { cluster: cluster.name, id, region: "" }, mayHandOn: false };
-    const answer = await this.ask(call, cluster, target, request, call.deadline - this.world.now());
+  async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
+    const target = { node: { shard: shard.name, id, region: "" }, mayHandOn: false };
+    const answer = await this.ask(call, shard, target, request, call.deadline - this.world.now());
     if (answer.kind !== "failure") return answer;
-    throw failureProblem(answer === lost ? "not-leader" : answer.reason, cluster.name, answer.limit);
+    throw failureProblem(answer === lost ? "not-leader" : answer.reason, shard.name, answer.limit);
   }
 
   /**
    * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, `moved`, and
    * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.
    */
-  toLeader<R extends LeaderRequest>(call: Call, cluster: Cluster, request: R): Promise<DoneAnswer<R>> {
-    return new LeaderCall(this, call, cluster, request).send();
+  toLeader<R extends LeaderRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
+    return new LeaderCall(this, call, shard, request).send();
   }
 
   /** Asks the nearest node that can answer. `build` makes the request of each attempt. Throws as `toAny`. */
   async query<Q extends Query>(
     call: Call,
-    cluster: Cluster,
+    shard: Shard,
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
-    const attempts = new Attempts(this.world, call, cluster.name);
+    const attempts = new Attempts(this.world, call, shard.name);
     const isServed =
-      needsNoLeader(build()) && this.roster.present(cluster).members.some((one) => !this.silent.has(one));
-    if (!isServed && this.takeSurvey(cluster)) await this.survey(call, cluster, attempts.leftMs() / 2);
-    this.probe(call, cluster);
-    const { answer, node } = await this.toAny(call, cluster, attempts, build);
+      needsNoLeader(build()) && this.roster.present(shard).members.some((one) => !this.silent.has(one));
+    if (!isServed && this.takeSurvey(shard)) await this.survey(call, shard, attempts.leftMs() / 2);
+    this.probe(call, shard);
+    const { answer, node } = await this.toAny(call, shard, attempts, build);
     return { ...answer, node: node.id };
   }
 
@@ -64,8 +59,8 @@ export class Router extends NodeCalls {
    * The nodes for a long-lived connection, the best first. The order is the same as for a read. If no node is near or
    * preferred, followers come first, because they have less to do. Silent nodes come last.
    */
-  hosts(call: Call, cluster: Cluster): readonly NodeAddress[] {
-    const present = this.roster.present(cluster);
+  hosts(call: Call, shard: Shard): readonly NodeAddress[] {
+    const present = this.roster.present(shard);
     if (call.place !== null || call.preferred !== undefined) return this.readers(call, present);
     const leader = this.hints.leader(present);
     const others = present.members.filter((member) => member !== leader);

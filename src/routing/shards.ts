@@ -8,8 +8,8 @@ import { Problem } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
-import type { Cluster } from "./cluster.ts";
 import type { Router } from "./router.ts";
+import type { Shard } from "./shard.ts";
 import type { Roster } from "./targets.ts";
 import type { Call } from "./world.ts";
 
@@ -23,7 +23,7 @@ export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<
 
 /** Where the logs of a name are, as far as this isolate knows. */
 export interface Holder {
-  readonly shard: Cluster;
+  readonly shard: Shard;
   /** The slot that an alias has named. Null: the name's own slot counts. */
   readonly alias: number | null;
 }
@@ -57,7 +57,7 @@ export class Shards {
   }
 
   /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
-  holder(cluster: Cluster, name: string): Holder {
+  holder(cluster: Shard, name: string): Holder {
     const shards = this.#roster.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
     const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
@@ -66,7 +66,7 @@ export class Shards {
   }
 
   /** Notes an alias that a shard has reported. */
-  learn(cluster: Cluster, name: string, slot: number): void {
+  learn(cluster: Shard, name: string, slot: number): void {
     if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
     this.#aliases.set(keyOf(cluster, name), slot);
   }
@@ -75,7 +75,7 @@ export class Shards {
    * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws as `Router.command`, but
    * never `moved`.
    */
-  command<C extends Command>(call: Call, cluster: Cluster, command: C): Promise<OutcomeOf<C>> {
+  command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
     const send = (at: Call, { shard }: Holder) => this.#router.command(at, shard, command);
@@ -85,7 +85,7 @@ export class Shards {
   /** Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
   async query<Q extends LogQuery>(
     call: Call,
-    cluster: Cluster,
+    cluster: Shard,
     name: string,
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
@@ -103,14 +103,14 @@ export class Shards {
   }
 
   /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
-  #mayLackAlias(cluster: Cluster, { consistency, minIndex }: QueryRequest): boolean {
+  #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
     return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
   }
 
   /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
   async #follow<A extends Outcome | QueryAnswer>(
     first: Call,
-    cluster: Cluster,
+    cluster: Shard,
     name: string,
     send: (call: Call, holder: Holder) => Promise<A>,
     isRepeatable = false,
@@ -145,7 +145,7 @@ export class Shards {
    */
   async #fork<C extends Command>(
     call: Call,
-    cluster: Cluster,
+    cluster: Shard,
     command: C,
     source: string,
   ): Promise<OutcomeOf<C>> {
@@ -155,7 +155,7 @@ export class Shards {
       asked = shard;
       return this.#router.command(at, shard, command);
     };
-    for (let known: readonly Cluster[] | null = null, slot = 0; ; ) {
+    for (let known: readonly Shard[] | null = null, slot = 0; ; ) {
       const outcome = await this.#follow(call, cluster, name, send, true);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
         return outcome;
@@ -178,7 +178,7 @@ export class Shards {
    * Lets a name lead to a slot of another shard, unless the name was used or has an alias. The next attempt of the fork shows where
    * the name leads. Returns any other refusal.
    */
-  async #writeAlias(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
+  async #writeAlias(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     const { name } = fork;
     const home = this.#shardAt(cluster, slotOf(name));
     if (home === this.#shardAt(cluster, slot)) return null;
@@ -197,7 +197,7 @@ export class Shards {
   }
 
   /** Why the shard of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this is asked first. */
-  async #dryRun(call: Call, cluster: Cluster, fork: Command, slot: number): Promise<Refusal | null> {
+  async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore that fails is run again, and then needs its alias.
     if (fork.kind !== "create") return null;
     const there = { ...call, carried: { ...call.carried, slot } };
@@ -209,12 +209,12 @@ export class Shards {
     return refusal?.reason === "moved" ? null : refusal;
   }
 
-  #shardAt(cluster: Cluster, slot: number): Cluster {
+  #shardAt(cluster: Shard, slot: number): Shard {
     return shardAt(this.#roster.shards(cluster) ?? [], slot);
   }
 }
 
-const keyOf = (cluster: Cluster, name: string): string => `${clusterNameOf(cluster.name)} ${name}`;
+const keyOf = (cluster: Shard, name: string): string => `${clusterNameOf(cluster.name)} ${name}`;
 
 const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Refused => ({
   kind: "refused",
@@ -222,7 +222,7 @@ const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Ref
 });
 
 /** The shard that has a slot. */
-function shardAt(shards: readonly Cluster[], slot: number): Cluster {
+function shardAt(shards: readonly Shard[], slot: number): Shard {
   const shard = shards.findLast(({ name }) => firstSlotOf(name) <= slot);
   if (shard === undefined) throw new Error(`no shard has the slot ${slot}`);
   return shard;

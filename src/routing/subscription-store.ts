@@ -14,8 +14,8 @@ import {
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Carried, Query } from "../protocol/transport/requests.ts";
 import { outcomeUnknown } from "./attempts.ts";
-import type { Cluster } from "./cluster.ts";
-import { type Api, clusterFor, inEach, type RequestContext } from "./context.ts";
+import { type Api, firstShardFor, inEach, type RequestContext } from "./context.ts";
+import type { Shard } from "./shard.ts";
 import type { Call } from "./world.ts";
 
 /** A replicated subscription, and the version that its next write expects. */
@@ -174,32 +174,32 @@ export interface Backing {
 
 /** The Worker's cluster. `begin` makes a new `Call` for each request. */
 export function backingOf(api: Api, begin: () => Call): Backing {
-  let first: Cluster | null = null;
-  const known = (): readonly Cluster[] => {
+  let first: Shard | null = null;
+  const known = (): readonly Shard[] => {
     const shards = first && api.roster.shards(first);
     // A guess would make the streams of the other shards look deleted.
     if (shards === null) throw new Error("the shards of the cluster are not known yet");
     return shards;
   };
-  const context = async (shard: number): Promise<RequestContext> => {
+  const context = async (slot: number): Promise<RequestContext> => {
     const call = begin();
-    first = await clusterFor(api, call);
-    const cluster = shard === 0 ? first : known().find((one) => firstSlotOf(one.name) === shard);
-    if (cluster === undefined) throw new Error(`no shard is known at the slot ${shard}`);
-    return { api, call, cluster };
+    first = await firstShardFor(api, call);
+    const shard = slot === 0 ? first : known().find((one) => firstSlotOf(one.name) === slot);
+    if (shard === undefined) throw new Error(`no shard is known at the slot ${slot}`);
+    return { api, call, shard };
   };
   return {
     get shards() {
       return known().map((shard) => firstSlotOf(shard.name));
     },
-    async command<C extends Command>(command: C, carried?: Carried, shard = 0) {
-      const { call, cluster } = await context(shard);
-      return api.shards.command({ ...call, ...(carried && { carried }) }, cluster, command);
+    async command<C extends Command>(command: C, carried?: Carried, slot = 0) {
+      const { call, shard } = await context(slot);
+      return api.shards.command({ ...call, ...(carried && { carried }) }, shard, command);
     },
-    async query<Q extends Query>(query: Q, shard = 0) {
-      const { call, cluster } = await context(shard);
+    async query<Q extends Query>(query: Q, slot = 0) {
+      const { call, shard } = await context(slot);
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-      return (await api.router.query(call, cluster, () => request)).result;
+      return (await api.router.query(call, shard, () => request)).result;
     },
   };
 }

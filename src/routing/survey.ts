@@ -6,13 +6,13 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { type Cluster, NODES_MAX, witnessOf } from "./cluster.ts";
+import { NODES_MAX, type Shard, witnessOf } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
-/** A node's status, or why there is none. `absent`: the node belongs to no cluster. */
+/** A node's status, or why there is none. `absent`: the node belongs to no shard. */
 type Found = Status | "absent" | "unreachable";
 
-/** The status of the nodes of a cluster, as far as they can be reached. */
+/** The status of the nodes of a shard, as far as they can be reached. */
 export interface Survey {
   readonly found: ReadonlyMap<NodeId, Found>;
   /** Why nodes are `unreachable`. */
@@ -61,7 +61,7 @@ export async function survey(
     if (typeof answer === "string") return;
     heard?.(answer);
     if (graceMs !== undefined && agreesWith(answer, found)) majority.resolve();
-    await askAll(addressesOf(member.cluster, answer.configuration), waitMs);
+    await askAll(addressesOf(member.shard, answer.configuration), waitMs);
   };
   const asked = askAll(members, timeoutMs);
   const all = Promise.all([asked, others?.(askAll, asked, found)]);
@@ -124,7 +124,7 @@ export function isLed(found: Survey["found"]): boolean {
   });
 }
 
-/** Whether all members answered that they belong to no cluster. A silent node that was added later may be a member too. */
+/** Whether all members answered that they belong to no shard. A silent node that was added later may be a member too. */
 export function isEmpty({ found, configuration }: Survey): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
@@ -134,15 +134,15 @@ export function isEmpty({ found, configuration }: Survey): boolean {
 }
 
 /** The members, learners included. If no node reports any, the members of the bootstrap. */
-export function membersFound({ configuration }: Survey, { name, members }: Cluster): readonly NodeAddress[] {
+export function membersFound({ configuration }: Survey, { name, members }: Shard): readonly NodeAddress[] {
   return configuration === null ? members : addressesOf(name, configuration);
 }
 
 /** The addresses of the members of a configuration. */
-function addressesOf(cluster: string, configuration: Configuration): readonly NodeAddress[] {
+function addressesOf(shard: string, configuration: Configuration): readonly NodeAddress[] {
   return membersOf(configuration)
     .toSorted((a, b) => a - b)
-    .map((id) => ({ cluster, id, region: configuration.regions[id] ?? "" }));
+    .map((id) => ({ shard, id, region: configuration.regions[id] ?? "" }));
 }
 
 /** A node's status, if it answers within `timeoutMs`. */
@@ -153,7 +153,7 @@ export async function statusOf(
   failed?: (error: TransportError) => void,
 ): Promise<Found> {
   const late = (): TransportError =>
-    new TransportError(`node ${member.cluster}/${member.id} did not answer in time`);
+    new TransportError(`node ${member.shard}/${member.id} did not answer in time`);
   try {
     return (await within(timeoutMs, nodes.status(member), late)) ?? "absent";
   } catch (error) {
@@ -166,7 +166,7 @@ export async function statusOf(
 /** What a shard's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
 export function tryWitness(
   nodes: Nodes,
-  shard: Cluster,
+  shard: Shard,
   news: Witnessed | null,
   timeoutMs: number,
 ): Promise<Witnessed | null | "unreachable"> {
@@ -186,10 +186,10 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
 /** All nodes that a shard ever had, as far as its witness knows. They are placed already, so they need no region. */
 export function nodesSeenBy(
   witnessed: Witnessed | null | "unreachable",
-  { name }: Cluster,
+  { name }: Shard,
 ): readonly NodeAddress[] {
   const length = witnessed === "unreachable" ? 0 : (witnessed?.lastId ?? 0);
-  return Array.from({ length }, (_, at) => ({ cluster: name, id: at + 1, region: "" }));
+  return Array.from({ length }, (_, at) => ({ shard: name, id: at + 1, region: "" }));
 }
 
 /** How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node that is only slow. */
@@ -207,7 +207,7 @@ const silentMax = 3;
  */
 export async function search(
   nodes: Nodes,
-  shard: Cluster,
+  shard: Shard,
   known: readonly NodeAddress[],
   heard: (status: Status) => void,
 ): Promise<{ readonly seen: Survey; readonly shards: number | null }> {
@@ -227,7 +227,7 @@ export async function search(
   let silent = 0;
   const last = Math.max(...seen.found.keys());
   for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX && silent < silentMax; id += 1) {
-    const next = { cluster: shard.name, id, region: "" };
+    const next = { shard: shard.name, id, region: "" };
     const status = await statusOf(nodes, next, searchStepMs);
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;

@@ -3,8 +3,8 @@ import type { Cut } from "../core/log/splits.ts";
 import type { Members } from "../core/raft/configuration.ts";
 import { type Index, toIndex } from "../core/raft/types.ts";
 import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
-import { type Cluster, shardsOf, splitOff } from "./cluster.ts";
 import type { SilentNodes } from "./hedging.ts";
+import { type Shard, shardsOf, splitOff } from "./shard.ts";
 
 /** The node to send a command to, and how. */
 export interface Target {
@@ -31,7 +31,7 @@ const windowMs = 5_000;
 const noHint: Hint = { leader: null, isDoubtful: false };
 
 /**
- * The leaders of clusters, as this isolate last heard. Only a hint. A node that answers a direct request must be the leader; a
+ * The leaders of shards, as this isolate last heard. Only a hint. A node that answers a direct request must be the leader; a
  * node that may hand requests on can also be a follower.
  */
 export class LeaderHints {
@@ -42,33 +42,33 @@ export class LeaderHints {
     this.#silent = silent;
   }
 
-  /** The last known leader of a cluster. */
-  leader(cluster: Cluster): NodeAddress | null {
-    const { leader } = this.#of(cluster);
-    return cluster.members.find((member) => member.id === leader) ?? null;
+  /** The last known leader of a shard. */
+  leader(shard: Shard): NodeAddress | null {
+    const { leader } = this.#of(shard);
+    return shard.members.find((member) => member.id === leader) ?? null;
   }
 
   /** Where a command goes first. `order` gives the members, the preferred one first. */
-  first(cluster: Cluster, order: () => readonly NodeAddress[]): Target {
-    const leader = this.leader(cluster);
+  first(shard: Shard, order: () => readonly NodeAddress[]): Target {
+    const leader = this.leader(shard);
     if (leader !== null) return { node: leader, mayHandOn: false };
     const [node] = this.#silent.last(order());
-    if (node === undefined) throw new Error("a cluster has no members");
-    return { node, mayHandOn: this.#of(cluster).isDoubtful };
+    if (node === undefined) throw new Error("a shard has no members");
+    return { node, mayHandOn: this.#of(shard).isDoubtful };
   }
 
   /** The window of the last known leader, if it probably still has it. */
-  window(cluster: Cluster, now: number): string | null {
-    const { window } = this.#of(cluster);
+  window(shard: Shard, now: number): string | null {
+    const { window } = this.#of(shard);
     return window !== undefined && now - window.at < windowMs ? window.id : null;
   }
 
   /** `target` carried out a command. */
-  answered(cluster: Cluster, { node, mayHandOn }: Target, heard: Answer["window"], now: number): void {
-    const before = this.#of(cluster);
+  answered(shard: Shard, { node, mayHandOn }: Target, heard: Answer["window"], now: number): void {
+    const before = this.#of(shard);
     const leader = heard?.leader ?? (mayHandOn ? null : node.id);
     const kept = leader === before.leader ? before.window : undefined;
-    this.#hints.set(cluster.name, {
+    this.#hints.set(shard.name, {
       leader,
       isDoubtful: false,
       window: heard ? { id: heard.id, at: now } : kept,
@@ -76,21 +76,21 @@ export class LeaderHints {
   }
 
   /** A node has said who leads. */
-  named(cluster: Cluster, leader: number | null): void {
-    this.#hints.set(cluster.name, { leader, isDoubtful: this.#of(cluster).isDoubtful });
+  named(shard: Shard, leader: number | null): void {
+    this.#hints.set(shard.name, { leader, isDoubtful: this.#of(shard).isDoubtful });
   }
 
   /** `target` did not carry out a command. Returns where the command may go next. */
-  failed(cluster: Cluster, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
+  failed(shard: Shard, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
     const isLost = failure.reason === "outcome-unknown";
-    const isDoubtful = isLost || this.#of(cluster).isDoubtful;
-    const named = cluster.members.find((member) => member.id === failure.leader);
+    const isDoubtful = isLost || this.#of(shard).isDoubtful;
+    const named = shard.members.find((member) => member.id === failure.leader);
     const isNamed = named !== undefined && named.id !== target.node.id;
     if (isNamed && !(isDoubtful && this.#silent.has(named))) {
-      this.#hints.set(cluster.name, { leader: named.id, isDoubtful });
+      this.#hints.set(shard.name, { leader: named.id, isDoubtful });
       return { node: named, mayHandOn: false };
     }
-    this.#hints.set(cluster.name, { leader: null, isDoubtful });
+    this.#hints.set(shard.name, { leader: null, isDoubtful });
     return { node: this.#after(target.node, order), mayHandOn: true };
   }
 
@@ -99,69 +99,69 @@ export class LeaderHints {
     return this.#silent.last([...order.slice(at + 1), ...order.slice(0, at)])[0] ?? node;
   }
 
-  #of(cluster: Cluster): Hint {
-    return this.#hints.get(cluster.name) ?? noHint;
+  #of(shard: Shard): Hint {
+    return this.#hints.get(shard.name) ?? noHint;
   }
 }
 
 /**
- * The members of clusters, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
+ * The members of shards, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
  * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
  * members, step by step.
  */
 export class Roster {
-  readonly #newest = new Map<string, { readonly cluster: Cluster; readonly index: Index }>();
+  readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
   /** The shards of a cluster in the order of their slots, by the name of any of them. */
-  readonly #shards = new Map<string, readonly Cluster[]>();
+  readonly #shards = new Map<string, readonly Shard[]>();
 
   /**
    * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
    * Null: no node has answered yet. The list stays the same object until there is news.
    */
-  shards(cluster: Cluster): readonly Cluster[] | null {
-    return this.#shards.get(cluster.name) ?? null;
+  shards(shard: Shard): readonly Shard[] | null {
+    return this.#shards.get(shard.name) ?? null;
   }
 
   /** Whether the cluster is known to have more than one shard. */
-  hasSeveral(cluster: Cluster): boolean {
-    return (this.shards(cluster)?.length ?? 1) > 1;
+  hasSeveral(shard: Shard): boolean {
+    return (this.shards(shard)?.length ?? 1) > 1;
   }
 
   /** The same shard, with the true number of the bootstrap's shards, once one of its nodes has answered. */
-  exact(shard: Cluster): Cluster {
+  exact(shard: Shard): Shard {
     return { ...shard, shards: this.shards(shard)?.[0]?.shards ?? shard.shards };
   }
 
   /** A node reported how many shards its cluster had at the bootstrap, and the splits that it knows. */
-  learnShards(cluster: Cluster, count: number, cuts: readonly Cut[] = []): void {
-    if (cuts.length === 0 && this.#shards.has(cluster.name)) return;
-    const first = clusterNameOf(cluster.name);
+  learnShards(shard: Shard, count: number, cuts: readonly Cut[] = []): void {
+    if (cuts.length === 0 && this.#shards.has(shard.name)) return;
+    const first = clusterNameOf(shard.name);
     const known = this.#shards.get(first);
     const news = cuts.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
     if (known !== undefined && news.length === 0) return;
-    const added = news.map((cut) => splitOff({ ...cluster, shards: count }, cut));
-    const shards = [...(known ?? shardsOf(cluster, count)), ...added];
+    const added = news.map((cut) => splitOff({ ...shard, shards: count }, cut));
+    const shards = [...(known ?? shardsOf(shard, count)), ...added];
     shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
     for (const { name } of shards) this.#shards.set(name, shards);
   }
 
   /**
-   * The cluster with its present members, or those of its bootstrap if nothing newer is known. Each change of members gives a new
+   * The shard with its present members, or those of its bootstrap if nothing newer is known. Each change of members gives a new
    * object.
    */
-  present(cluster: Cluster): Cluster {
-    return this.#newest.get(cluster.name)?.cluster ?? cluster;
+  present(shard: Shard): Shard {
+    return this.#newest.get(shard.name)?.shard ?? shard;
   }
 
   /** The index of the configuration that `present` comes from. */
-  configurationIndex({ name }: Cluster): Index {
+  configurationIndex({ name }: Shard): Index {
     return this.#newest.get(name)?.index ?? toIndex(0);
   }
 
   /** A node reported its members. Late reports of older members are ignored. */
-  learn(cluster: Cluster, { members, configurationIndex: index }: Members): void {
-    if (index <= this.configurationIndex(cluster)) return;
-    const addresses = members.map((member) => ({ cluster: cluster.name, ...member }));
-    this.#newest.set(cluster.name, { cluster: { ...cluster, members: addresses }, index });
+  learn(shard: Shard, { members, configurationIndex: index }: Members): void {
+    if (index <= this.configurationIndex(shard)) return;
+    const addresses = members.map((member) => ({ shard: shard.name, ...member }));
+    this.#newest.set(shard.name, { shard: { ...shard, members: addresses }, index });
   }
 }

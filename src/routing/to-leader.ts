@@ -12,11 +12,11 @@ import type {
   TransferRequest,
 } from "../protocol/transport/requests.ts";
 import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
-import type { Cluster } from "./cluster.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance, distanceBetween } from "./regions.ts";
+import type { Shard } from "./shard.ts";
 import type { Target } from "./targets.ts";
 import type { Call } from "./world.ts";
 
@@ -37,28 +37,28 @@ const patience = 3;
 export class LeaderCall<R extends LeaderRequest> {
   readonly #router: NodeCalls;
   readonly #call: Call;
-  readonly #cluster: Cluster;
+  readonly #shard: Shard;
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
   /** What makes two copies of an append count as one. Set when the way through a follower is first considered. */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
-  constructor(router: NodeCalls, call: Call, cluster: Cluster, request: R) {
+  constructor(router: NodeCalls, call: Call, shard: Shard, request: R) {
     this.#router = router;
     this.#call = call;
-    this.#cluster = cluster;
+    this.#shard = shard;
     this.#request = request;
-    this.#attempts = new Attempts(router.world, call, cluster.name);
+    this.#attempts = new Attempts(router.world, call, shard.name);
     this.#beganAt = call.beganAt ?? router.world.now();
   }
 
   /** Throws as `Router.toLeader`. */
   async send(): Promise<DoneAnswer<R>> {
-    const [router, call, cluster, attempts] = [this.#router, this.#call, this.#cluster, this.#attempts];
+    const [router, call, shard, attempts] = [this.#router, this.#call, this.#shard, this.#attempts];
     const { hints, world } = router;
-    if (router.takeSurvey(cluster)) await router.survey(call, cluster, attempts.leftMs() / 2);
-    router.probe(call, cluster);
+    if (router.takeSurvey(shard)) await router.survey(call, shard, attempts.leftMs() / 2);
+    router.probe(call, shard);
     let target = hints.first(this.#present, () => router.order(call, this.#present));
     for (;;) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
@@ -74,8 +74,8 @@ export class LeaderCall<R extends LeaderRequest> {
     }
   }
 
-  get #present(): Cluster {
-    return this.#router.roster.present(this.#cluster);
+  get #present(): Shard {
+    return this.#router.roster.present(this.#shard);
   }
 
   get #isRepeatable(): boolean {
@@ -89,11 +89,10 @@ export class LeaderCall<R extends LeaderRequest> {
 
   /** Where to go after a failure. Throws if the request is over. */
   async #after(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
-    const [router, call, cluster, attempts] = [this.#router, this.#call, this.#cluster, this.#attempts];
+    const [router, call, shard, attempts] = [this.#router, this.#call, this.#shard, this.#attempts];
     const request: LeaderRequest = this.#request;
     const { reason, limit } = failure;
-    if (reason === "no-such-peer" && request.kind === "transfer")
-      throw nodeNotFound(cluster.name, request.to);
+    if (reason === "no-such-peer" && request.kind === "transfer") throw nodeNotFound(shard.name, request.to);
     // A command that timed out was never accepted. It must not get the problem of a read that timed out.
     attempts.note(reason === "timeout" ? "not-leader" : reason, limit);
     // If an earlier attempt may have happened, before a split, this is `outcome-unknown`.
@@ -110,17 +109,17 @@ export class LeaderCall<R extends LeaderRequest> {
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
       if (!target.mayHandOn && next.mayHandOn && next.node !== target.node)
-        await router.wake(call, cluster, next.node);
+        await router.wake(call, shard, next.node);
       throw attempts.problem();
     }
-    await router.pause(call, cluster, attempts, !next.mayHandOn);
+    await router.pause(call, shard, attempts, !next.mayHandOn);
     return next;
   }
 
   /** Asks who leads. If only the node that says so can reach that leader, the request goes through that node. */
   async #findLeader(): Promise<Target> {
     const router = this.#router;
-    const { answer, node } = await router.toAny(this.#call, this.#cluster, this.#attempts, whoLeads);
+    const { answer, node } = await router.toAny(this.#call, this.#shard, this.#attempts, whoLeads);
     router.hints.named(this.#present, answer.leader);
     const leader = router.hints.leader(this.#present);
     const isReached = leader !== null && !router.silent.hasFailed(leader);
@@ -189,17 +188,17 @@ export class LeaderCall<R extends LeaderRequest> {
 
   /** The leader, if that is not the `slow` node and it is time to give up on that node. */
   async #otherLeader(slow: NodeAddress, sentAt: number, isOver: () => boolean): Promise<NodeId | null> {
-    const [router, call, cluster] = [this.#router, this.#call, this.#cluster];
+    const [router, call, shard] = [this.#router, this.#call, this.#shard];
     const { world } = router;
-    const attempts = new Attempts(world, call, cluster.name, true);
+    const attempts = new Attempts(world, call, shard.name, true);
     const build = () => {
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
     // An election needs the pings of a majority, so the farther nodes begin theirs now too.
     const others = router.order(call, this.#present).filter(({ id }) => id !== slow.id);
-    for (const node of others.slice(1)) void router.isThere(call, cluster, node);
-    const found = await router.toAny(call, cluster, attempts, build).catch(nullIfProblem);
+    for (const node of others.slice(1)) void router.isThere(call, shard, node);
+    const found = await router.toAny(call, shard, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
     const leftMs = sentAt + patience * hedgeMsOf(call.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);
@@ -213,7 +212,7 @@ export class LeaderCall<R extends LeaderRequest> {
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
     const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable);
-    return this.#router.ask(this.#call, this.#cluster, target, sent, timeoutMs, onSlow);
+    return this.#router.ask(this.#call, this.#shard, target, sent, timeoutMs, onSlow);
   }
 
   /** The member nearest to the client; the first one if several are equally near. Empty if the client's place is not known. */

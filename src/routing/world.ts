@@ -53,7 +53,7 @@ export interface AskOptions {
 /** The nodes of all shards, for the router. Every method throws `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
-  /** The node's status. Null: it belongs to no cluster. */
+  /** The node's status. Null: it belongs to no shard. */
   status(address: NodeAddress): Promise<Status | null>;
   /** Gives a node its identity. False: it has another one already. */
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;

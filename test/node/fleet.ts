@@ -64,10 +64,10 @@ class Host extends FakeHost {
   }
 
   override ask(
-    { cluster, id }: NodeAddress,
+    { shard, id }: NodeAddress,
     ...call: [Request, number, (answer: Answer | null) => void]
   ): void {
-    this.#call(`${cluster}/${id}`, true, ...call);
+    this.#call(`${shard}/${id}`, true, ...call);
   }
 
   #call(

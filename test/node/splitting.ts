@@ -66,8 +66,8 @@ export function grow(fleet: Fleet, leader: string, ids: readonly number[], obser
   if (status === null) throw new Error(`${leader} belongs to no cluster`);
   const { identity, configuration, configurationIndex } = status;
   for (const id of ids) {
-    const node = fleet.node(`${identity.cluster}/${id}`);
-    const own = bootstrapIdentity(identity.cluster, id, identity.regions);
+    const node = fleet.node(`${identity.shard}/${id}`);
+    const own = bootstrapIdentity(identity.shard, id, identity.regions);
     node.prepare({ ...own, region: "weur", configuration, configurationIndex });
     node.start();
   }

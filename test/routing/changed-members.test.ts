@@ -108,7 +108,7 @@ describe("once all members were replaced", () => {
   });
 
   const phaseOf = async (id: number): Promise<string> =>
-    (await api.nodes.status({ cluster: "main", id, region: "oc" }))?.phase ?? "absent";
+    (await api.nodes.status({ shard: "main", id, region: "oc" }))?.phase ?? "absent";
 });
 
 describe("a member that was not told of the last change", () => {

@@ -52,13 +52,13 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
 
   async ask<R extends Request>(to: NodeAddress, request: R, asked: AskOptions): Promise<Reply<AnswerOf<R>>> {
     this.asked.push(request);
-    await this.#happen("before", request, to.cluster);
+    await this.#happen("before", request, to.shard);
     const node = this.#reach(to);
-    const answer: Answer = this.leaderless.has(to.cluster)
+    const answer: Answer = this.leaderless.has(to.shard)
       ? { kind: "failure", reason: "not-leader", leader: null }
-      : this.fleet.ask(`${to.cluster}/${to.id}`, request, asked.timeoutMs, asked.mayHandOn);
+      : this.fleet.ask(`${to.shard}/${to.id}`, request, asked.timeoutMs, asked.mayHandOn);
     const members = node.membersAfter(asked.knownIndex);
-    await this.#happen("after", request, to.cluster);
+    await this.#happen("after", request, to.shard);
     return { answer: answerTo(request, answer), members, shards: undefined };
   }
 
@@ -74,11 +74,11 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.#reach(to).start();
   }
 
-  async witness({ cluster }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
-    if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
-    if (news !== null && news.lastId > (this.witnessed.get(cluster)?.lastId ?? 0))
-      this.witnessed.set(cluster, news);
-    return this.witnessed.get(cluster) ?? null;
+  async witness({ shard }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
+    if (this.down.has(`${shard}/0`)) throw new TransportError("down");
+    if (news !== null && news.lastId > (this.witnessed.get(shard)?.lastId ?? 0))
+      this.witnessed.set(shard, news);
+    return this.witnessed.get(shard) ?? null;
   }
 
   /** Splits a shard, and waits until the step `split` is in the log of its leader. */
@@ -112,9 +112,9 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.fleet.ask(node, { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) });
   }
 
-  #reach({ cluster, id }: NodeAddress) {
-    if (this.down.has(`${cluster}/${id}`)) throw new TransportError("down");
-    return this.fleet.node(`${cluster}/${id}`);
+  #reach({ shard, id }: NodeAddress) {
+    if (this.down.has(`${shard}/${id}`)) throw new TransportError("down");
+    return this.fleet.node(`${shard}/${id}`);
   }
 
   #happen(when: Event["when"], request: Request, shard: string): unknown {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { clusterOf } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/context.ts";
+import { shardOf } from "../../src/routing/shard.ts";
 import type { Call, Nodes } from "../../src/routing/world.ts";
 import { api, beginScene, change, high, low, members, nodes } from "./split-scene.ts";
 
@@ -180,7 +180,7 @@ test("nodes that only the witness knows get no more than the rest of a survey's 
   vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
   const call = { nodes: nodes as unknown as Nodes } as Call;
   const ended = vi.fn();
-  void router.survey(call, clusterOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
+  void router.survey(call, shardOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
   await vi.advanceTimersByTimeAsync(1_000);
   expect([...(ended.mock.lastCall?.[0].found.keys() ?? [])]).toEqual([1, 2, 3, 4]);
 });

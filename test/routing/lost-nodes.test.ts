@@ -118,7 +118,7 @@ describe.each([
 
   test("a new Worker finds them although a former node hangs for longer than its request", async () => {
     const status = nodes.status.bind(nodes);
-    nodes.status = (to) => (to.cluster === shard && to.id === 7 ? new Promise(() => {}) : status(to));
+    nodes.status = (to) => (to.shard === shard && to.id === 7 ? new Promise(() => {}) : status(to));
     nodes.witnessed.set(shard, { shards: 1, lastId: 7 });
     const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
     expect(answer.status).toBe(200);
@@ -222,7 +222,7 @@ test("a look at a shard that is only planned calls none of its nodes, which may 
   nodes.fleet.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
   expect(await api.send("GET", "/v1/cluster?shard=8")).toMatchObject(problem(404, "shard-not-found"));
-  const asked = status.mock.calls.flatMap(([{ cluster, id }]) => (cluster === "main~8" ? id : []));
+  const asked = status.mock.calls.flatMap(([to]) => (to.shard === "main~8" ? to.id : []));
   expect(asked).toEqual([]);
 });
 

@@ -5,8 +5,8 @@ import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { CreateCommand } from "../../src/core/log/types.ts";
 import { Problem } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/context.ts";
+import { firstShard } from "../../src/routing/shard.ts";
 import { appendTo, everything } from "../node/storage/fixture.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
@@ -33,7 +33,7 @@ async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {})
     carried,
   };
   try {
-    const outcome = await createApi(world).shards.command(call, ownCluster(env), createCommand(name, parts));
+    const outcome = await createApi(world).shards.command(call, firstShard(env), createCommand(name, parts));
     return outcome.kind === "refused" ? outcome.refusal.reason : outcome.kind;
   } catch (error) {
     if (error instanceof Problem) return error.kind;

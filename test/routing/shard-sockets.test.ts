@@ -44,7 +44,7 @@ describe("a session", () => {
     await fork("later");
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = (node, request, options) => {
-      const lags = node.cluster === "main" && request.kind === "query" && request.consistency === "local";
+      const lags = node.shard === "main" && request.kind === "query" && request.consistency === "local";
       return ask(
         node,
         lags ? { ...request, query: { kind: "describe", name: "missing" } } : request,
@@ -107,7 +107,7 @@ test("a long poll whose log moves waits for a bell in the new shard, and in no n
   // Until the first bell is open, `main` seems to be the only shard.
   nodes.ask = async (node, request, options) => {
     const isSplit = nodes.sockets.length > 0;
-    const { answer } = await ask(isSplit ? node : { ...node, cluster: "main~8" }, request, options);
+    const { answer } = await ask(isSplit ? node : { ...node, shard: "main~8" }, request, options);
     return { answer: isSplit ? { ...answer, cuts } : answer, members: null };
   };
   nodes.socket = async (node, opening) => {

@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { SLOTS, shardNameAt, slotOf } from "../../src/core/log/slot.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { ownCluster } from "../../src/routing/cluster.ts";
 import { createApi } from "../../src/routing/context.ts";
+import { firstShard } from "../../src/routing/shard.ts";
 import { Harness, problem, type Vars } from "../worker/api/harness.ts";
 
 const eight: Vars = { LOCAL: "on", SHARDS: "8" };
@@ -215,7 +215,7 @@ describe("a fork whose name belongs to another shard", () => {
       sleep: async () => {},
     });
     const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, place: null };
-    const main = ownCluster(call.env);
+    const main = firstShard(call.env);
     const ask = nodes.ask.bind(nodes);
     nodes.ask = (address, request, options) => {
       if (request.kind === "query" && request.slot !== undefined)

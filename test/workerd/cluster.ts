@@ -33,7 +33,7 @@ export class TestCluster {
     this.name = `cluster-${made}`;
     this.nodes = nodes;
     this.members = Array.from({ length: size }, (_, i) => ({
-      cluster: this.name,
+      shard: this.name,
       id: i + 1,
       region: "weur",
     }));

@@ -18,7 +18,7 @@ const send = (path: string, body: object, vars: Partial<Env> = {}) =>
 const purge = async (name: string, vars: Partial<Env> = {}): Promise<unknown> =>
   (await send("purge", { name }, vars)).json();
 
-const address = (cluster: string, id: number) => ({ cluster, id, region: "" });
+const address = (shard: string, id: number) => ({ shard, id, region: "" });
 
 /** A node that was set up, and that no other node names. */
 const setUp = (shard: string, id: number) =>

@@ -195,7 +195,7 @@ describe("a node", () => {
     const { cluster, follower } = await started();
     const told = vi.spyOn(Node.prototype, "followed");
     // The nodes of other tests may be awake too.
-    const isOurs = ({ identity }: Node) => identity?.cluster === cluster.name && identity.id === follower;
+    const isOurs = ({ identity }: Node) => identity?.shard === cluster.name && identity.id === follower;
     const last = () => told.mock.calls.findLast((_, at) => isOurs(told.mock.contexts[at] as Node));
     const client = await Client.follow(cluster, follower, await beginning(cluster, follower));
     await expect.poll(last).toEqual([true]);

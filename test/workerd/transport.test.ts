@@ -46,7 +46,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   };
   const outcomes: string[] = [];
   const node = {
-    identity: { cluster: "main" },
+    identity: { shard: "main" },
     receive: () => outcomes.push("answered"),
     unreachable: () => outcomes.push("lost"),
   };
@@ -73,7 +73,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
 it("the runtime repeats no message and no request", () => {
   const get = vi.fn();
   const nodes = { idFromName: String, get } as unknown as DurableObjectNamespace;
-  linkOf(nodes, { cluster: "a", id: 1, region: "weur" });
+  linkOf(nodes, { shard: "a", id: 1, region: "weur" });
   expect(get).toHaveBeenCalledWith("a/1", { locationHint: "weur", retry: { maxRetries: 0 } });
 });
 

@@ -67,12 +67,12 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     if (part.kind === "head") head = part;
     if (head === null) break;
     // The last file says which shards there are.
-    if (part.kind === "head" && firstSlotOf(part.cluster) === 0) shards.clear();
-    if (part.kind === "end") shards.set(head.cluster, { head, end: part });
-    if (part.kind === "loss") losses.push({ ...part, shard: head.cluster });
+    if (part.kind === "head" && firstSlotOf(part.shard) === 0) shards.clear();
+    if (part.kind === "end") shards.set(head.shard, { head, end: part });
+    if (part.kind === "loss") losses.push({ ...part, shard: head.shard });
     for (const row of logRowsOf(part)) {
-      const key = lifeKey(head.cluster, row.log);
-      const life = lives.get(key) ?? new Life(head.cluster, row.log);
+      const key = lifeKey(head.shard, row.log);
+      const life = lives.get(key) ?? new Life(head.shard, row.log);
       lives.set(key, life);
       const late = isLate(row.entry, row.index, until);
       if (part.kind === "archived") life.addArchived(row, late);

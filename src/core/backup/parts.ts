@@ -31,7 +31,7 @@ export type Part = Head | Rows | Archived | Loss | End;
 export interface Head {
   readonly kind: "head";
   /** The name of the shard. The first shard has the name of its cluster. */
-  readonly cluster: string;
+  readonly shard: string;
   /**
    * When the shard was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the shard
    * was too full to store this time.
@@ -49,7 +49,7 @@ const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number
 
 /** Whether an answer with this head can continue the parts after an earlier head. */
 export const continues = (head: Head, earlier: Head): boolean =>
-  head.cluster === earlier.cluster &&
+  head.shard === earlier.shard &&
   head.since === earlier.since &&
   String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
 
@@ -103,7 +103,7 @@ export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
 function fieldsOf(part: Part): readonly unknown[] {
   switch (part.kind) {
     case "head":
-      return [mark, backupVersion, part.cluster, part.since, ...fieldsOfSource(part)];
+      return [mark, backupVersion, part.shard, part.since, ...fieldsOfSource(part)];
     case "rows":
       return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
     case "archived":
@@ -163,8 +163,8 @@ export class Position {
   }
 
   #isNextShard(head: Head): boolean {
-    const { cluster } = this.shards[0]?.head ?? head;
-    return head.cluster === shardNameAt(clusterNameOf(cluster), this.slot);
+    const { shard } = this.shards[0]?.head ?? head;
+    return head.shard === shardNameAt(clusterNameOf(shard), this.slot);
   }
 
   /** Whether this head continues the present shard of the earlier backup, if that has the shard. */
@@ -240,10 +240,10 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   }
 }
 
-function toHead([version, cluster, since, from, lastTerm]: readonly unknown[]): Head {
+function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): Head {
   if (toNatural(version) > backupVersion)
     throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
-  const head = { kind: "head", cluster: toText(cluster), since: toNatural(since) } as const;
+  const head = { kind: "head", shard: toText(shard), since: toNatural(since) } as const;
   if (from === undefined) return head;
   if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
   return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };

@@ -59,7 +59,7 @@ async function* pass(
 ): AsyncGenerator<RestoreCommand> {
   let shard = "";
   for await (const part of parts) {
-    if (part.kind === "head") shard = part.cluster;
+    if (part.kind === "head") shard = part.shard;
     for (const row of logRowsOf(part)) yield* stepsFor(shard, row);
   }
 }

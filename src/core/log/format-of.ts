@@ -12,7 +12,7 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
 };
 
 /**
- * The oldest format that can hold an entry. The cluster must allow that format. A new field needs a new format too, if an
+ * The oldest format that can hold an entry. The shard must allow that format. A new field needs a new format too, if an
  * older version must not ignore it.
  */
 export const formatOf = (entry: LogEntry): number => formats[entry.kind];

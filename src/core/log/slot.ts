@@ -100,8 +100,8 @@ export const shardIdOf = (shard: string): string => shard.split("~")[1] ?? "0";
 export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(shard).padEnd(4, "0"), 16);
 
 /** The slots of a node's shard, unless splits have cut them. The shards of a bootstrap have equal shares (decision 24). */
-export function firstSlotsOf({ cluster, shards = 1 }: Pick<Identity, "cluster" | "shards">): Slots {
-  const [from, share] = [firstSlotOf(cluster), SLOTS / shards];
+export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "shards">): Slots {
+  const [from, share] = [firstSlotOf(shard), SLOTS / shards];
   return { from, until: from - (from % share) + share };
 }
 

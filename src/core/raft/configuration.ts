@@ -2,7 +2,7 @@ import { firstFormat, newestFormat } from "./format.ts";
 import { type Fault, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /**
- * The members of a cluster, as an entry of the log. It is in force on a node as soon as it is in that node's log,
+ * The members of a shard, as an entry of the log. It is in force on a node as soon as it is in that node's log,
  * committed or not (paper §6). No node is in a list twice.
  */
 export interface Configuration {
@@ -35,7 +35,7 @@ export interface Replacement {
   readonly count: number;
 }
 
-/** The configuration that a cluster begins with: nodes 1, 2 … in the given regions. */
+/** The configuration that a shard begins with: nodes 1, 2 … in the given regions. */
 export function initialConfiguration(regions: readonly string[]): Configuration {
   return {
     voters: regions.map((_, at) => at + 1),
@@ -84,7 +84,7 @@ export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length
 export function assertReadable({ format }: Configuration): void {
   if (format <= newestFormat) return;
   throw new Error(
-    `the cluster uses format ${format}, and this version knows none after ${newestFormat}: deploy a newer version again`,
+    `the shard uses format ${format}, and this version knows none after ${newestFormat}: deploy a newer version again`,
   );
 }
 
@@ -100,10 +100,10 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
   return configuration;
 }
 
-/** The identity of a node. Written once, when it becomes a node of its cluster. */
+/** The identity of a node. Written once, when it becomes a node of its shard. */
 export interface Identity {
   /** The name of its shard. With only one shard, that is the name of the cluster. */
-  readonly cluster: string;
+  readonly shard: string;
   /** How many shards the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
   readonly shards?: number;
   /** Set for the first nodes of a shard that is split off. Consensus does not use it. */
@@ -111,7 +111,7 @@ export interface Identity {
   readonly id: NodeId;
   /** Its region: a location hint. */
   readonly region: string;
-  /** The regions of nodes 1, 2 … at the bootstrap of the cluster. */
+  /** The regions of nodes 1, 2 … at the bootstrap of the shard. */
   readonly regions: readonly string[];
   /** The configuration in force until the node's log holds a newer one. */
   readonly configuration: Configuration;
@@ -136,11 +136,11 @@ export interface Members {
   readonly configurationIndex: Index;
 }
 
-/** Node `id` of a new cluster whose nodes 1, 2 … live in `regions`. */
-export function bootstrapIdentity(cluster: string, id: NodeId, regions: readonly string[]): Identity {
+/** Node `id` of a new shard whose nodes 1, 2 … live in `regions`. */
+export function bootstrapIdentity(shard: string, id: NodeId, regions: readonly string[]): Identity {
   const configuration = initialConfiguration(regions);
   return {
-    cluster,
+    shard,
     id,
     region: regions[id - 1] ?? "",
     regions,
@@ -160,9 +160,9 @@ export type Phase = "prepared" | "started";
  * still the same node.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
-  const key = ({ cluster, shards = 1, id, region, regions, configuration, origin }: Identity): string =>
+  const key = ({ shard, shards = 1, id, region, regions, configuration, origin }: Identity): string =>
     JSON.stringify([
-      cluster,
+      shard,
       shards,
       id,
       region,

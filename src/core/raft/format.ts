@@ -9,7 +9,7 @@
  *   `node/storage/schema.ts`).
  */
 
-/** The format that every version understands, and that a cluster begins with. */
+/** The format that every version understands, and that a shard begins with. */
 export const firstFormat = 1;
 
 /** The newest format that this version understands. A release adds at most one. */

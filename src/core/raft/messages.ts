@@ -69,7 +69,7 @@ export interface AppendEntries extends Question {
   readonly commitIndex: Index;
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
-  /** The cluster falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may sleep. */
+  /** The shard falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may sleep. */
   readonly sleep: boolean;
 }
 

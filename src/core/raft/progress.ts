@@ -53,7 +53,7 @@ export interface Progress {
   heardAt: number;
   /** Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read waiting. */
   isSilent: boolean;
-  /** The cluster sleeps without the peer: it was not heard for several election timeouts. */
+  /** The shard sleeps without the peer: it was not heard for several election timeouts. */
   isAbsent: boolean;
   /** The peer's last answer was `Faulty`. */
   fault: Fault | null;

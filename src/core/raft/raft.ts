@@ -213,7 +213,7 @@ export class Raft {
     this.#state.storageBytes = bytes;
   }
 
-  /** Whether this node leads a cluster that can begin to fall asleep with the next `replicate`. */
+  /** Whether this node leads a shard that can begin to fall asleep with the next `replicate`. */
   maySleep(now: number): boolean {
     const { role, sleepMark } = this.#state;
     if (role.name !== "leader" || sleepMark !== null || role.sleepRound !== null) return false;
@@ -224,7 +224,7 @@ export class Raft {
 
   /**
    * A leader sends what its peers lack. Call it at the end of each cycle. `isHostDone`: the host has nothing left to do, so
-   * the cluster may fall asleep.
+   * the shard may fall asleep.
    */
   replicate(now: number, isHostDone = true): void {
     this.#expectTaken();

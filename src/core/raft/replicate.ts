@@ -119,7 +119,7 @@ export function beginTransfer(state: State, leader: Leader, to: NodeId, now: num
   leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, isTold: false };
 }
 
-/** A target that can't catch up, or does not answer, must not keep the cluster from working. */
+/** A target that can't catch up, or does not answer, must not keep the shard from working. */
 export function endLateTransfer(leader: Leader, now: number): void {
   if (leader.transfer !== null && now >= leader.transfer.deadline) leader.transfer = null;
 }

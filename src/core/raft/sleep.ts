@@ -58,8 +58,8 @@ const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): numb
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
 /**
- * Whether the cluster may sleep: all entries are committed, all present peers have them, and nothing is under way. A busy leader
- * first waits `sleepAfterMs` for more work. A peer that does not answer keeps the cluster awake, until it counts as absent.
+ * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is under way. A busy leader
+ * first waits `sleepAfterMs` for more work. A peer that does not answer keeps the shard awake, until it counts as absent.
  */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
@@ -87,7 +87,7 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
   return true;
 }
 
-/** A message from `peer` has reached the leader. If the peer was absent, the cluster stays awake until it has caught up. */
+/** A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until it has caught up. */
 export function markPresent(state: State, leader: Leader, peer: NodeId, now: number): void {
   const progress = leader.peers.get(peer);
   if (progress === undefined) return;

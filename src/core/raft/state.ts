@@ -100,7 +100,7 @@ export interface Leader {
   workedAt: number;
   /** The last work followed the work before it so quickly that more is likely. */
   isBusy: boolean;
-  /** The read round in which the cluster falls asleep. Null: it is not falling asleep. */
+  /** The read round in which the shard falls asleep. Null: it is not falling asleep. */
   sleepRound: number | null;
 }
 

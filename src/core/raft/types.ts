@@ -12,7 +12,7 @@ export type Index = number & { readonly [indexBrand]: true };
 /** Names `value` as a Raft index. */
 export const toIndex = (value: number): Index => value as Index;
 
-/** The number of a node in its cluster: 1, 2, 3 … Never reused. */
+/** The number of a node in its shard: 1, 2, 3 … Never reused. */
 export type NodeId = number;
 
 /** Why a member takes no part any more: it has found a bad checksum in its storage, or it has no storage. */
@@ -69,9 +69,9 @@ export interface SleepMark {
   readonly leader: NodeId;
   /** The end of the log, all of it committed. */
   readonly index: Index;
-  /** The round in which the cluster fell asleep. All later rounds are above it. */
+  /** The round in which the shard fell asleep. All later rounds are above it. */
   readonly round: number;
-  /** The members that the cluster sleeps without, if there are any. Only the leader's mark names them. */
+  /** The members that the shard sleeps without, if there are any. Only the leader's mark names them. */
   readonly absent?: readonly NodeId[];
 }
 
@@ -89,7 +89,7 @@ export interface Options {
   /** Whether a leader that hears from no majority for an election timeout steps down (thesis §6.2). */
   readonly checkQuorum: boolean;
   /**
-   * How long a busy leader waits for more work before its cluster falls asleep, ms. 0: it never sleeps. A leader is busy if
+   * How long a busy leader waits for more work before its shard falls asleep, ms. 0: it never sleeps. A leader is busy if
    * its last two pieces of work were at most this far apart.
    */
   readonly sleepAfterMs: number;

@@ -171,7 +171,7 @@ export class Archiver {
     if (role.name !== "leader" || currentTerm !== volume.term) return;
     const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
-    // The cluster may have fallen asleep meanwhile.
+    // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepMark !== null;
     if (isAsleep) raft.wake(this.#parts.now());
     if (!propose(entry)) {

@@ -264,7 +264,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   #prepare(sent: Identity): Response {
-    const name = `${sent.cluster}/${sent.id}`;
+    const name = `${sent.shard}/${sent.id}`;
     if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
       return new Response(null, { status: 400 });
     if (this.ctx.storage.kv.get(JURISDICTION) !== undefined) return Response.json(false);

@@ -69,7 +69,7 @@ export class ObjectHost implements Host {
   }
 
   #openBucket(bucket: R2Bucket, { nodes, guard, counters }: ObjectParts): Bucket {
-    const prefix = (): string => archivePrefix(nodes, this.#cluster());
+    const prefix = (): string => archivePrefix(nodes, this.#shard());
     const { after } = this.#deadlines;
     return new Bucket({ bucket, prefix, after, guard, until: (work) => counters.until(work) });
   }
@@ -130,14 +130,12 @@ export class ObjectHost implements Host {
     const { nodes, counters, node } = this.#parts;
     const record = { shards: node().identity?.shards ?? 1, lastId };
     // Only the bootstrap record of a shard that was split off may be new. It then starts near this node.
-    counters
-      .until(askWitness(nodes, { cluster: this.#cluster(), id: 0, region: "" }, record))
-      .catch(() => {});
+    counters.until(askWitness(nodes, { shard: this.#shard(), id: 0, region: "" }, record)).catch(() => {});
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
     const { dispatchers, guard } = this.#parts;
-    this.#dispatcherLink ??= new NewsLink(dispatchers, clusterNameOf(this.#cluster()));
+    this.#dispatcherLink ??= new NewsLink(dispatchers, clusterNameOf(this.#shard()));
     this.#dispatcherLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),
@@ -177,12 +175,12 @@ export class ObjectHost implements Host {
   #linkTo(id: NodeId): NodeLink {
     const { nodes, node } = this.#parts;
     const region = node().configuration?.regions[id] ?? "";
-    return linkTo(nodes, { cluster: this.#cluster(), id, region }, this.#deadlines.after);
+    return linkTo(nodes, { shard: this.#shard(), id, region }, this.#deadlines.after);
   }
 
-  #cluster(): string {
+  #shard(): string {
     const { identity } = this.#parts.node();
-    if (identity === null) throw new Error("a node of no cluster has no peers");
-    return identity.cluster;
+    if (identity === null) throw new Error("a node of no shard has no peers");
+    return identity.shard;
   }
 }

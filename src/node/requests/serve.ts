@@ -220,7 +220,7 @@ function lacksDate(
   return commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax));
 }
 
-/** Whether a request must wake the cluster. A node that is asleep answers local reads from its own committed rows. */
+/** Whether a request must wake the shard. A node that is asleep answers local reads from its own committed rows. */
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 

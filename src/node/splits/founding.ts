@@ -44,7 +44,7 @@ export class Founding {
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
-  /** How many sources in a row have said that they belong to no cluster. */
+  /** How many sources in a row have said that they belong to no shard. */
   #strangers = 0;
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
@@ -134,7 +134,7 @@ export class Founding {
     // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
     const consistency = this.upTo === 0 ? "linearizable" : "local";
     const request: Request = { kind: "query", query, consistency, minIndex };
-    this.#host.ask({ cluster: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
+    this.#host.ask({ shard: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
       const hasMore = this.#take(answer);
       if (hasMore) this.#pull();

@@ -219,10 +219,10 @@ export class Splitter {
     if (contact.isCalling) return;
     const { host, enter, now } = this.#parts;
     const request = this.#callFor(split, contact.id);
-    const { cluster, id, region } = request.identity;
+    const { shard, id, region } = request.identity;
     const calledAt = now();
     contact.isCalling = true;
-    host.ask({ cluster, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
+    host.ask({ shard, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
       enter(() => {
         contact.isCalling = false;
         contact.answer = answer?.kind === "found" ? answer : null;
@@ -231,12 +231,7 @@ export class Splitter {
           this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
         )
           // The new shard must replace a node that will never be born. If that is its first leader, nothing else wakes it.
-          host.ask(
-            { cluster, id, region },
-            { kind: "read-index" },
-            this.#options.electionTimeoutMs,
-            () => {},
-          );
+          host.ask({ shard, id, region }, { kind: "read-index" }, this.#options.electionTimeoutMs, () => {});
         const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
         if (upTo >= request.index) contact.readyAt = calledAt;
         if (upTo <= contact.upTo) return;
@@ -248,7 +243,7 @@ export class Splitter {
 
   #callFor(split: Split, id: NodeId): FoundRequest {
     const { at, regions, steps } = split;
-    const { cluster: shard, shards } = this.#parts.identity;
+    const { shard, shards } = this.#parts.identity;
     const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
     const own = bootstrapIdentity(shardNameAt(clusterNameOf(shard), at), id, regions);
     const isSplit = steps.split !== NEVER;

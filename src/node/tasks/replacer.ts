@@ -75,7 +75,7 @@ export class Replacer {
       // An abandoned change has left a node with this number in another region.
       if (!isJoined) return this.#setUp(id + 1);
       host.updateBootstrapRecord(id);
-      console.error(`node ${due.member} of ${identity.cluster} says "${due.fault}": node ${id} replaces it`);
+      console.error(`node ${due.member} of ${identity.shard} says "${due.fault}": node ${id} replaces it`);
       const count = (configuration.replacement?.count ?? 0) + 1;
       const replacement = { ...due, by: id, timestamp: host.now(), count };
       this.#change({ add: [{ id, region }], remove: [due.member], expectedIndex, replacement });

@@ -12,7 +12,7 @@ const intervalMs = 1_000;
 
 /**
  * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at a time, in
- * turn, while the cluster is awake. No request depends on it: the leader checks a log's expiry at every request.
+ * turn, while the shard is awake. No request depends on it: the leader checks a log's expiry at every request.
  */
 export class Sweeper {
   readonly #raft: Raft;

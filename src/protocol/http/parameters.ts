@@ -91,7 +91,7 @@ export const shardQuery = {
   }),
 };
 
-/** A node's number in its cluster. Numbers of removed members are not used again. */
+/** A node's number in its shard. Numbers of removed members are not used again. */
 export const nodeId = naturalParameter(1);
 
 /** The numbers of several nodes in a body. */

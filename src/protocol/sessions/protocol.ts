@@ -39,7 +39,7 @@ export const closeCodes = {
   policy: 1008,
   tooBig: 1009,
   unreadable: 1011,
-  /** The node was removed from its cluster, or a split has moved the only tail's log. */
+  /** The node was removed from its shard, or a split has moved the only tail's log. */
   moved: 1012,
   /** The tenant sends far more than its quota of the node's time allows, or leaves too much unread. */
   overloaded: 1013,

@@ -48,10 +48,10 @@ export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, afte
 
 function openLink(
   nodes: DurableObjectNamespace,
-  { cluster, id, region }: NodeAddress,
+  { shard, id, region }: NodeAddress,
   retry: DurableObjectRetryOptions = {},
 ): NodeLink {
-  const name = `${cluster}/${id}`;
+  const name = `${shard}/${id}`;
   return { name, stub: stubOf(nodes, name, region, retry) };
 }
 
@@ -145,7 +145,7 @@ async function askOnce<R extends Request>(
   }
 }
 
-/** Null for a node that belongs to no cluster. Throws `TransportError`. */
+/** Null for a node that belongs to no shard. Throws `TransportError`. */
 export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
   return control(nodes, address, paths.status);
 }

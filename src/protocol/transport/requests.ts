@@ -13,11 +13,11 @@ import type { AccountLimit } from "./account-limit.ts";
 import type { Salvaged, SalvagedPart, SalvagePartRequest, SalvageRequest } from "./salvage.ts";
 
 /**
- * The address of a node: object `cluster/id`, placed by `region` (a location hint) when it is first reached. The region of a
+ * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached. The region of a
  * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
  */
 export interface NodeAddress {
-  readonly cluster: string;
+  readonly shard: string;
   readonly id: NodeId;
   readonly region: string;
 }
@@ -558,7 +558,7 @@ export const failureReasons = [
   "no-such-peer",
   /** The log has a slot of another shard. */
   "moved",
-  /** This node belongs to no cluster. */
+  /** This node belongs to no shard. */
   "no-such-cluster",
 ] as const;
 
@@ -568,6 +568,6 @@ export type FailureReason = (typeof failureReasons)[number];
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
-  /** How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no cluster. */
+  /** How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no shard. */
   readonly shards?: number | undefined;
 }

@@ -99,7 +99,7 @@ export interface LoadStatus {
   readonly uncommittedBytes: number;
 }
 
-/** The work of a node since its object started. None of these numbers grows while the cluster sleeps. */
+/** The work of a node since its object started. None of these numbers grows while the shard sleeps. */
 export interface Counters {
   readonly alarms: number;
   /** Calls to peers: messages, and requests that were handed on. */

@@ -28,7 +28,7 @@ const outagePath = "/outage";
 
 /** The bootstrap has placed the nodes, so they need no region here. */
 const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
-  cluster: clusterNameFrom(env),
+  shard: clusterNameFrom(env),
   id: id as NodeId,
   region: "",
 });

@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import type { Limits } from "../../core/log/documents.ts";
 import type { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { type Api, clusterFor, type RequestContext } from "../../routing/context.ts";
+import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
 import { placeOf } from "../../routing/regions.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./payer.ts";
@@ -60,5 +60,5 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
 /** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
 export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<RequestContext> {
   const call = callOf(c, api.world, timeoutMs);
-  return { api, call, cluster: await clusterFor(api, call) };
+  return { api, call, shard: await firstShardFor(api, call) };
 }

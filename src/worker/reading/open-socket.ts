@@ -43,7 +43,7 @@ export function upgradeRequired(detail: string): Problem {
  * `too-many-requests`.
  */
 export async function openSocket(
-  { api, call, cluster: shard }: RequestContext,
+  { api, call, shard }: RequestContext,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);

@@ -2,9 +2,9 @@ import type { Context } from "hono";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
-import type { Cluster } from "../../routing/cluster.ts";
 import { type Consistency, found, type RequestContext, renew, waitWithin } from "../../routing/context.ts";
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
+import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { callOf } from "../http/app-env.ts";
@@ -49,7 +49,7 @@ export class PageReader {
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
   #seenIndex: number;
-  #shard: Cluster;
+  #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
   readonly #openBell: OpenBell;
@@ -72,11 +72,11 @@ export class PageReader {
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
-    this.#shard = ctx.cluster;
+    this.#shard = ctx.shard;
   }
 
   /** The shard of the last page. A socket must open there: the page's index and its id of the log mean nothing in other shards. */
-  get shard(): Cluster {
+  get shard(): Shard {
     return this.#shard;
   }
 
@@ -137,7 +137,7 @@ export class PageReader {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
       if (isNews(soon)) return soon;
-      const ctx = { ...this.#context({ ...call, deadline: endsAt }), cluster: this.#shard };
+      const ctx = { ...this.#context({ ...call, deadline: endsAt }), shard: this.#shard };
       this.#bell = await this.#openBell(ctx, this.#log, empty);
     }
     const rung = this.#bell?.rung;
@@ -172,7 +172,7 @@ export class PageReader {
     const minIndex = toIndex(this.#seenIndex);
     const range = { from, until, recordsMax, bytesMax };
     const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
-    const answer = await shards.query(this.atSameNode(call), this.#ctx.cluster, this.#log, () => {
+    const answer = await shards.query(this.atSameNode(call), this.#ctx.shard, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
       return { kind: "query", query: { ...asked, waitMs: leftMs }, consistency, minIndex };
     });

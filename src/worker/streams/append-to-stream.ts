@@ -73,8 +73,8 @@ export const appendToStream = route({
     const batch = toBatch(toRecords(body, contentType));
     if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
-    const { call, cluster } = await context();
-    const outcome = await api.shards.command(call, cluster, command);
+    const { call, shard } = await context();
+    const outcome = await api.shards.command(call, shard, command);
     const result = outcome.kind === "refused" ? outcome.refusal : outcome;
     // A retry succeeds even if retention has removed the batch's records.
     if ("reason" in result && result.reason !== "batch-trimmed")

@@ -51,7 +51,7 @@ export async function operate(
   operation: Operation,
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
-  const { call, cluster } = await contextOf(c, api, TIMEOUT_MS);
+  const { call, shard: cluster } = await contextOf(c, api, TIMEOUT_MS);
   const dispatchers = dispatchersOf(c.env);
   const aheadMs = isChange(operation)
     ? await readFromDispatcher("clock", clockAheadMs(dispatchers, cluster, api.world.now))
@@ -218,7 +218,7 @@ export class KnownKeys {
   }
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
-    const { cluster } = await contextOf(c, this.#api, TIMEOUT_MS);
+    const { shard: cluster } = await contextOf(c, this.#api, TIMEOUT_MS);
     const dispatchers = dispatchersOf(c.env);
     const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.keys, null, TIMEOUT_MS);
     if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} gives no keys`);

@@ -23,8 +23,8 @@ export function useDatabases<T>(
       const node = database.prepare("SELECT identity FROM node").get();
       // Its database was deleted.
       if (node === undefined) return [];
-      const { id, cluster } = JSON.parse(String(node.identity)) as Identity;
-      return shard === null || cluster === shardName(shard) ? [use(database, id, cluster)] : [];
+      const { id, shard: name } = JSON.parse(String(node.identity)) as Identity;
+      return shard === null || name === shardName(shard) ? [use(database, id, name)] : [];
     } finally {
       database.close();
     }

@@ -17,7 +17,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const head = (since = 1): Head => ({ kind: "head", cluster: "main", since });
+const head = (since = 1): Head => ({ kind: "head", shard: "main", since });
 const rows = (after: number, upTo: number): Part => {
   return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
 };
@@ -83,7 +83,7 @@ test("a backup does not go on with another cluster of the same name", async () =
 
 test("a backup goes on after its shard has lost slots", async () => {
   const upper = [
-    { ...head(), cluster: "main~8" },
+    { ...head(), shard: "main~8" },
     rows(0, 2),
     { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
   ];
@@ -144,7 +144,7 @@ test("a backup does not go on with a shard of another cluster", async () => {
     { type: "/problems/shard-not-found", status: 404, detail: "" },
     { status: 404 },
   );
-  for (const second of [[{ ...head(), cluster: "other~8" }], [head()], missing]) {
+  for (const second of [[{ ...head(), shard: "other~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
     await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");
   }

@@ -75,7 +75,7 @@ it("one that goes on from another is read after that one alone", async () => {
   expect(await all(partsOf(inPieces([bytes]), new Position(earlier.shards)))).toHaveLength(3);
 });
 
-const headOf = (cluster: string) => frame(pack(["timberline-backup", 1, cluster, 1]));
+const headOf = (shard: string) => frame(pack(["timberline-backup", 1, shard, 1]));
 const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
 
 it("the end of a shard has its moment and its slots", () => {
@@ -107,5 +107,5 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
   expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
-  expect(await read(encodePart({ kind: "head", cluster: "main", since: 1 }))).toEqual([1, "cut"]);
+  expect(await read(encodePart({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "cut"]);
 });

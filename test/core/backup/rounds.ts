@@ -20,11 +20,11 @@ export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,
   after: Index = toIndex(0),
-  { cluster = { name: "main", shards: 1 }, pageRows = 3 } = {},
+  { shard = { name: "main", shards: 1 }, pageRows = 3 } = {},
 ): Promise<readonly Uint8Array[]> {
-  const slots = firstSlotsOf({ cluster: cluster.name, shards: cluster.shards });
+  const slots = firstSlotsOf({ shard: shard.name, shards: shard.shards });
   let isFirst = true;
-  const query = async (_call: unknown, _cluster: unknown, request: () => QueryRequest) => {
+  const query = async (_call: unknown, _shard: unknown, request: () => QueryRequest) => {
     const { query: asked } = request();
     if (!isFirst) between();
     isFirst = false;
@@ -36,7 +36,7 @@ export async function backUp(
     router: { query },
     world: { now: () => 5_000 },
   };
-  const source = new BackupSource(() => ({ api, cluster }) as unknown as RequestContext);
+  const source = new BackupSource(() => ({ api, shard }) as unknown as RequestContext);
   const first = await source.firstAfter(after);
   const parts: Uint8Array[] = [];
   for await (const part of source.partsAfter(after, first, { since: 1 })) parts.push(part);

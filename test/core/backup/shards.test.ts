@@ -87,7 +87,7 @@ test("one log comes from its own shard, though logs of other shards have the sam
 async function fileOfShards(archives: readonly SmallArchive[]): Promise<string> {
   const shards = archives.map((archive, at) =>
     backUp(archive, undefined, toIndex(0), {
-      cluster: { name: shardNameAt("main", (at * SLOTS) / archives.length), shards: archives.length },
+      shard: { name: shardNameAt("main", (at * SLOTS) / archives.length), shards: archives.length },
     }),
   );
   return fileOf(Buffer.concat((await Promise.all(shards)).flat()));

@@ -50,7 +50,7 @@ async function seen(api: Harness): Promise<unknown> {
 
 async function expectWhole(api: Harness, files: readonly string[], shards: readonly string[]): Promise<void> {
   const contents = await contentsOf(partsIn(files), theEnd);
-  expect(contents.shards.map(({ head }) => head.cluster)).toEqual(shards);
+  expect(contents.shards.map(({ head }) => head.shard)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
 }

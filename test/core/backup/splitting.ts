@@ -22,11 +22,11 @@ export class Splitting {
 
   constructor() {
     this.#giveArchive("main");
-    this.api.nodes.ask = async ({ cluster, id }, request, { knownIndex }) => {
+    this.api.nodes.ask = async ({ shard, id }, request, { knownIndex }) => {
       this.asked.push(request);
       this.before(request);
-      const answer = this.ask(`${cluster}/${id}`, shortened(request));
-      const members = this.fleet.node(`${cluster}/${id}`).membersAfter(knownIndex);
+      const answer = this.ask(`${shard}/${id}`, shortened(request));
+      const members = this.fleet.node(`${shard}/${id}`).membersAfter(knownIndex);
       return { answer: answerTo(request, answer), members };
     };
     this.until(() => this.fleet.node("main/1").status()?.role === "leader");

@@ -86,10 +86,10 @@ describe("the slots of shards", () => {
   });
 
   it("end at first where the share of the bootstrap ends", () => {
-    expect(firstSlotsOf({ cluster: "main" })).toEqual(allSlots);
-    expect(firstSlotsOf({ cluster: "main~4" })).toEqual({ from: 0x4000, until: SLOTS });
-    expect(firstSlotsOf({ cluster: "main~4", shards: 4 })).toEqual({ from: 0x4000, until: 0x8000 });
-    expect(firstSlotsOf({ cluster: "main~6001", shards: 4 })).toEqual({ from: 0x6001, until: 0x8000 });
+    expect(firstSlotsOf({ shard: "main" })).toEqual(allSlots);
+    expect(firstSlotsOf({ shard: "main~4" })).toEqual({ from: 0x4000, until: SLOTS });
+    expect(firstSlotsOf({ shard: "main~4", shards: 4 })).toEqual({ from: 0x4000, until: 0x8000 });
+    expect(firstSlotsOf({ shard: "main~6001", shards: 4 })).toEqual({ from: 0x6001, until: 0x8000 });
   });
 });
 

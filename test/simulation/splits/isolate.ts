@@ -5,7 +5,6 @@ import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
 import { noticing } from "../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
-import { clusterOf } from "../../../src/routing/cluster.ts";
 import {
   type Api,
   ask,
@@ -17,6 +16,7 @@ import {
   type RequestContext,
 } from "../../../src/routing/context.ts";
 import { places } from "../../../src/routing/regions.ts";
+import { shardOf } from "../../../src/routing/shard.ts";
 import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";
 import { Finding } from "../checks/finding.ts";
@@ -49,7 +49,7 @@ export class Isolate {
   }
 
   command<C extends Command>(command: C): Promise<OutcomeOf<C> | Problem> {
-    return this.#attempt(({ api, call, cluster }) => api.shards.command(call, cluster, command));
+    return this.#attempt(({ api, call, shard }) => api.shards.command(call, shard, command));
   }
 
   query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
@@ -76,7 +76,7 @@ export class Isolate {
       ...this.#fixed,
     };
     try {
-      return await work({ api: this.#api, call, cluster: clusterOf("main", plan.regions, plan.shards) });
+      return await work({ api: this.#api, call, shard: shardOf("main", plan.regions, plan.shards) });
     } catch (error) {
       if (error instanceof Finding) throw error;
       if (!(error instanceof Problem) || !usual.includes(error.kind))
@@ -97,9 +97,9 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, socket: never, abort: never },
-    witness: async ({ cluster }) => ({ shards: world.plan.shards, lastId: recordedId(network, cluster) }),
-    status: async ({ cluster, id }) =>
-      network.machines.find((one) => one.shard === cluster && one.id === id)?.status ?? null,
+    witness: async ({ shard }) => ({ shards: world.plan.shards, lastId: recordedId(network, shard) }),
+    status: async ({ shard, id }) =>
+      network.machines.find((one) => one.shard === shard && one.id === id)?.status ?? null,
     async ask(address, request, terms) {
       // The simulation of one shard covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };

@@ -245,7 +245,7 @@ export class Machine implements Host {
   }
 
   forward(id: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    this.#call({ cluster: this.shard, id, region: "" }, request, timeoutMs, false, answer);
+    this.#call({ shard: this.shard, id, region: "" }, request, timeoutMs, false, answer);
   }
 
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

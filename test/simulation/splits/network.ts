@@ -61,13 +61,13 @@ export class Network implements Wire {
   /** Calls `done` once; with null if no answer comes in time. */
   call(
     from: Machine | null,
-    { cluster, id }: NodeAddress,
+    { shard, id }: NodeAddress,
     request: Request,
     { timeoutMs, mayHandOn, knownIndex }: Terms,
     done: (reply: Reply | null) => void,
   ): void {
     const world = this.#world;
-    const to = this.machine(cluster, id);
+    const to = this.machine(shard, id);
     let isOver = false;
     const settle = (reply: Reply | null): void => {
       if (isOver) return;
@@ -84,7 +84,7 @@ export class Network implements Wire {
       });
     const go = (): void => this.travel(from, to, arrive);
     // The platform never repeats a command. Calls between shards, and to new members, must bear it.
-    if (from !== null && (from.shard !== cluster || request.kind === "join")) this.#repeating(go);
+    if (from !== null && (from.shard !== shard || request.kind === "join")) this.#repeating(go);
     else go();
   }
 

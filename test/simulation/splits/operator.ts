@@ -10,7 +10,7 @@ import {
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
-import { inIdentity } from "../../../src/routing/cluster.ts";
+import { inIdentity } from "../../../src/routing/shard.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
@@ -120,7 +120,7 @@ export class Operator {
    * `setUpEach`. In other runs no node has had the number.
    */
   #hire(status: Status): NodeId {
-    const { cluster: shard, regions } = status.identity;
+    const { shard, regions } = status.identity;
     const peers = this.#network.machines.filter((one) => one.shard === shard);
     const isTaken = ({ id, status: own }: Machine): boolean =>
       own !== null && !isSameIdentity(own.identity, this.#identity(shard, id, regions, status));

@@ -39,8 +39,8 @@ export class Oracle {
   }
 
   bootstrap(identity: Identity): void {
-    const { cluster, configuration } = identity;
-    this.#ledgers.set(cluster, new Ledger(cluster, firstSlotsOf(identity), configuration, null));
+    const { shard, configuration } = identity;
+    this.#ledgers.set(shard, new Ledger(shard, firstSlotsOf(identity), configuration, null));
   }
 
   /** The newest life of a name, found as a Worker finds it: from the name's own slot, along the pointers. */

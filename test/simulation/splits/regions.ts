@@ -41,7 +41,7 @@ export class Regions extends Network {
 
   override call(...[from, to, request, terms, done]: Parameters<Network["call"]>): void {
     this.requests += 1;
-    if (this.#fails(from, this.machine(to.cluster, to.id))) this.world.scheduler.after(1, () => done(null));
+    if (this.#fails(from, this.machine(to.shard, to.id))) this.world.scheduler.after(1, () => done(null));
     else super.call(from, to, request, terms, done);
   }
 

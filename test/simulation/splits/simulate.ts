@@ -1,5 +1,5 @@
 import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
-import { clusterOf, inIdentity, shardsOf } from "../../../src/routing/cluster.ts";
+import { inIdentity, shardOf, shardsOf } from "../../../src/routing/shard.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
@@ -39,7 +39,7 @@ export async function simulateSplits(seed: number, events: number, readable = fa
 /** Sets up the nodes of the first shards. */
 export function bootstrap(world: SplitWorld, network: Network): void {
   const { regions, shards } = world.plan;
-  for (const { name, members } of shardsOf(clusterOf("main", regions, shards))) {
+  for (const { name, members } of shardsOf(shardOf("main", regions, shards))) {
     const identities = members.map(({ id }) => ({
       ...bootstrapIdentity(name, id, regions),
       ...inIdentity(shards),

@@ -223,8 +223,8 @@ export class Machine implements Host {
   }
 
   /** There is only one shard here. */
-  ask({ cluster }: NodeAddress): void {
-    throw new Error(`there is no shard ${cluster}`);
+  ask({ shard }: NodeAddress): void {
+    throw new Error(`there is no shard ${shard}`);
   }
 
   /** The simulated witness misses all changes of members. */

@@ -11,7 +11,7 @@ import { Program } from "./program.ts";
 
 const head = (lastTerm: number): Part => ({
   kind: "head",
-  cluster: "main",
+  shard: "main",
   since: 0,
   salvagedFrom: { node: 3, lastTerm },
 });

@@ -66,7 +66,7 @@ interface FakeNode {
  * decisions and the reads are the real ones.
  */
 export class FakeNodes implements Nodes {
-  /** By cluster: the leader, as its nodes know it. */
+  /** By shard: the leader, as its nodes know it. */
   readonly leaders = new Map<string, number | null>();
   /** Faults of a node ("main/2"), one an ask. Undefined: that ask has none. */
   readonly faults = new Map<string, (Fault | undefined)[]>();
@@ -103,10 +103,10 @@ export class FakeNodes implements Nodes {
   ): Promise<Reply<AnswerOf<R>>> {
     this.#reach(address);
     const isProbe = request.kind === "leader";
-    (isProbe ? this.probed : this.asked).push({ shard: address.cluster, node: address.id, request, options });
+    (isProbe ? this.probed : this.asked).push({ shard: address.shard, node: address.id, request, options });
     const fault = isProbe ? undefined : this.faults.get(nameOf(address))?.shift();
     if (fault === "lost-before") throw new TransportError("lost");
-    const leader = this.leaders.get(address.cluster) ?? null;
+    const leader = this.leaders.get(address.shard) ?? null;
     const failed = fault !== undefined && fault !== "lost-after";
     const answer = failed ? failure(fault, leader) : this.#answer(address, request, options, leader);
     if (fault === "lost-after") throw new TransportError("lost");
@@ -120,8 +120,8 @@ export class FakeNodes implements Nodes {
     const node = this.#nodes.get(nameOf(address));
     if (node === undefined) return null;
     const { identity, phase, placed } = node;
-    const leader = this.leaders.get(address.cluster) ?? null;
-    const index = lastIndexOf(this.#log(address.cluster));
+    const leader = this.leaders.get(address.shard) ?? null;
+    const index = lastIndexOf(this.#log(address.shard));
     const isLeader = leader === identity.id;
     const peers = isLeader ? peersOf(placed.configuration, leader, index) : [];
     return {
@@ -160,14 +160,14 @@ export class FakeNodes implements Nodes {
     const node = this.#nodes.get(nameOf(address));
     if (node === undefined) return false;
     node.phase = "started";
-    if (!this.leaders.has(address.cluster)) this.leaders.set(address.cluster, 1);
+    if (!this.leaders.has(address.shard)) this.leaders.set(address.shard, 1);
     return true;
   }
 
-  async witness({ cluster }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
-    if (this.down.has(`${cluster}/0`)) throw new TransportError("down");
-    if (news !== null) this.witnessed.set(cluster, news);
-    return this.witnessed.get(cluster) ?? null;
+  async witness({ shard }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
+    if (this.down.has(`${shard}/0`)) throw new TransportError("down");
+    if (news !== null) this.witnessed.set(shard, news);
+    return this.witnessed.get(shard) ?? null;
   }
 
   /** The nodes of `main` have no place for a socket, so readers wait in their calls. */
@@ -180,7 +180,7 @@ export class FakeNodes implements Nodes {
     const socket = new FakeSocket();
     const fault = this.socketFaults.get(nameOf(address));
     if (fault !== undefined) return new Response("no", { status: fault });
-    this.sockets.push({ shard: address.cluster, node: address.id, opening: decodeOpening(opening), socket });
+    this.sockets.push({ shard: address.shard, node: address.id, opening: decodeOpening(opening), socket });
     // Node's own takes no such status.
     return Object.defineProperties(new Response(null), {
       status: { value: 101 },
@@ -198,8 +198,8 @@ export class FakeNodes implements Nodes {
   }
 
   /** All but the last entry is compacted, and dead rows are removed. */
-  compact(cluster: string): void {
-    const storage = this.#log(cluster);
+  compact(shard: string): void {
+    const storage = this.#log(shard);
     const index = toIndex(lastIndexOf(storage) - 1);
     const snapshot = { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
     storage.write(persist({ snapshot }));
@@ -221,17 +221,17 @@ export class FakeNodes implements Nodes {
     if (request.kind === "query") return this.#query(address, request);
     if (request.kind === "leader") return { kind: "leader", leader };
     if (leader !== address.id && !options.mayHandOn) return failure("not-leader", leader);
-    if (this.down.has(`${address.cluster}/${leader}`)) return failure("outcome-unknown", leader);
+    if (this.down.has(`${address.shard}/${leader}`)) return failure("outcome-unknown", leader);
     if (request.kind === "read-index") return { kind: "read-index", index: toIndex(0) };
     if (request.kind === "transfer") {
       if (this.#isOut({ ...address, id: request.to })) return failure("no-such-peer", leader);
-      if (!this.#refusesTransfer(address.cluster, request.to)) this.leaders.set(address.cluster, request.to);
+      if (!this.#refusesTransfer(address.shard, request.to)) this.leaders.set(address.shard, request.to);
       return { kind: "transferring" };
     }
-    if (request.kind === "members") return this.#change(address.cluster, leader, request.change);
+    if (request.kind === "members") return this.#change(address.shard, leader, request.change);
     const decided = (command: Command): OutcomeAnswer => ({
       kind: "outcome",
-      outcome: this.#carryOut(address.cluster, command, {
+      outcome: this.#carryOut(address.shard, command, {
         slots: firstSlotsOf(node.identity),
         slot: request.slot,
       }),
@@ -249,8 +249,8 @@ export class FakeNodes implements Nodes {
   }
 
   /** By what its leader knows. */
-  #isOut({ cluster, id }: NodeAddress): boolean {
-    const leader = this.#nodes.get(`${cluster}/${this.leaders.get(cluster) ?? id}`);
+  #isOut({ shard, id }: NodeAddress): boolean {
+    const leader = this.#nodes.get(`${shard}/${this.leaders.get(shard) ?? id}`);
     return leader !== undefined && !isMember(leader.placed.configuration, id);
   }
 
@@ -260,38 +260,38 @@ export class FakeNodes implements Nodes {
     return node.placed.configurationIndex > knownIndex ? membersOfPlaced(node.placed) : null;
   }
 
-  #change(cluster: string, leader: number, change: MembersChange): Answer {
-    const node = this.#nodes.get(`${cluster}/${leader}`);
-    if (node === undefined) throw new Error(`node ${leader} of ${cluster} leads and is none`);
+  #change(shard: string, leader: number, change: MembersChange): Answer {
+    const node = this.#nodes.get(`${shard}/${leader}`);
+    if (node === undefined) throw new Error(`node ${leader} of ${shard} leads and is none`);
     const { answer, after } = this.membership.change(node.placed, change);
-    if (answer.kind === "members") this.#tell(cluster, after);
+    if (answer.kind === "members") this.#tell(shard, after);
     return answer;
   }
 
   /** All reachable nodes hear of it at once, also removed ones. The first voter continues to lead. */
-  #tell(cluster: string, placed: Placed): void {
+  #tell(shard: string, placed: Placed): void {
     for (const [name, node] of this.#nodes) {
-      if (name.startsWith(`${cluster}/`) && !this.down.has(name)) node.placed = placed;
+      if (name.startsWith(`${shard}/`) && !this.down.has(name)) node.placed = placed;
     }
     const { voters } = placed.configuration;
-    if (!voters.includes(this.leaders.get(cluster) ?? 0)) this.leaders.set(cluster, voters[0] ?? null);
+    if (!voters.includes(this.leaders.get(shard) ?? 0)) this.leaders.set(shard, voters[0] ?? null);
   }
 
   /** A member that is out of reach can't take over. */
-  #refusesTransfer(cluster: string, to: number): boolean {
-    return this.refusesTransfers || this.down.has(`${cluster}/${to}`);
+  #refusesTransfer(shard: string, to: number): boolean {
+    return this.refusesTransfers || this.down.has(`${shard}/${to}`);
   }
 
   #query(address: NodeAddress, { query }: QueryRequest): Answer {
-    const storage = this.#log(address.cluster);
+    const storage = this.#log(address.shard);
     const index = lastIndexOf(storage);
     if (query.kind === "pull") throw new Error("fake nodes don't split");
     const slots = firstSlotsOf(this.#nodes.get(nameOf(address))?.identity ?? address);
     return { kind: "result", result: evaluate(query, storage, index, undefined, slots), index };
   }
 
-  #carryOut(cluster: string, command: Command, home: Home): Outcome {
-    const storage = this.#log(cluster);
+  #carryOut(shard: string, command: Command, home: Home): Outcome {
+    const storage = this.#log(shard);
     const last = lastIndexOf(storage);
     const decision = decide(command, storage.view(last), this.clock, this.clock, home);
     if (decision.kind !== "propose") return decision.outcome;
@@ -300,12 +300,12 @@ export class FakeNodes implements Nodes {
     return decision.outcome(index, 1);
   }
 
-  #log(cluster: string): Storage {
-    const storage = this.#logs.get(cluster) ?? memoryStorage();
-    if (!this.#logs.has(cluster)) {
-      storage.prepare(bootstrapIdentity(cluster, 1, ["weur"]));
+  #log(shard: string): Storage {
+    const storage = this.#logs.get(shard) ?? memoryStorage();
+    if (!this.#logs.has(shard)) {
+      storage.prepare(bootstrapIdentity(shard, 1, ["weur"]));
       storage.write(persist({ hardState: { currentTerm: 1, votedFor: null } }));
-      this.#logs.set(cluster, storage);
+      this.#logs.set(shard, storage);
     }
     return storage;
   }
@@ -315,6 +315,6 @@ function failure(reason: FailureReason, leader: number | null): Failure {
   return { kind: "failure", reason, leader };
 }
 
-function nameOf({ cluster, id }: NodeAddress): string {
-  return `${cluster}/${id}`;
+function nameOf({ shard, id }: NodeAddress): string {
+  return `${shard}/${id}`;
 }

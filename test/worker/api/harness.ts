@@ -4,8 +4,8 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
-import { ownCluster } from "../../../src/routing/cluster.ts";
 import { createApi } from "../../../src/routing/context.ts";
+import { firstShard } from "../../../src/routing/shard.ts";
 import type { AppEnv } from "../../../src/worker/http/app-env.ts";
 import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
 import { expectDocumented } from "./documented-problems.ts";
@@ -81,7 +81,7 @@ export class Harness {
 
   /** Sets the nodes up, as the first request for logs does. This isolate learns nothing of them. */
   bootstrap(): Promise<void> {
-    return bootstrap(this.nodes, ownCluster(this.#vars as Env), 10_000);
+    return bootstrap(this.nodes, firstShard(this.#vars as Env), 10_000);
   }
 
   /** The same as a part of another app, below `prefix`. */
@@ -133,7 +133,7 @@ export class Harness {
   /** What only another face asks for, at the leader of `main`. */
   async command(command: Command): Promise<Answer> {
     const options = { timeoutMs: 1_000, mayHandOn: true, knownIndex: toIndex(0) };
-    const node = { cluster: "main", id: this.nodes.leaders.get("main") ?? 1, region: "wnam" };
+    const node = { shard: "main", id: this.nodes.leaders.get("main") ?? 1, region: "wnam" };
     return (await this.nodes.ask(node, { kind: "command", command }, options)).answer;
   }
 

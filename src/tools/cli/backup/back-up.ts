@@ -89,7 +89,7 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
 
 async function tell(path: string, shards: readonly WholeShard[], report: Report | undefined): Promise<void> {
   const { size: bytes } = await stat(path);
-  const cluster = shards[0]?.head.cluster;
+  const cluster = shards[0]?.head.shard;
   const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };
   const text = `${path} has ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
   await answer(done, () => (report === undefined ? text : `${report.text}\n${text}`));

@@ -91,7 +91,7 @@ function summaryOf({ cluster, shards, subscriptions }: Contents, { targets }: Se
   const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
   const lost = shards
     .filter(({ head }) => head.salvagedFrom === "nobody")
-    .map(({ head }) => shardIdOf(head.cluster));
+    .map(({ head }) => shardIdOf(head.shard));
   const facts = {
     logs: logs.length,
     records,

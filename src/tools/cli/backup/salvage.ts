@@ -19,7 +19,7 @@ export async function reportOn(path: string) {
 export type Report = Awaited<ReturnType<typeof reportOn>>;
 
 function factsOf({ head, end }: WholeShard, { losses, logs }: Contents) {
-  const { cluster: name, salvagedFrom: from = "leader" } = head;
+  const { shard: name, salvagedFrom: from = "leader" } = head;
   return {
     shard: shardIdOf(name),
     from: typeof from === "string" ? from : from.node,

@@ -58,7 +58,7 @@ export class BackupSource {
     first: RowsPage,
     head: Pick<Head, "since" | "salvagedFrom">,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    yield encodePart({ kind: "head", cluster: this.context().cluster.name, ...head });
+    yield encodePart({ kind: "head", shard: this.context().shard.name, ...head });
     let reached = after;
     let page = first;
     for (;;) {

@@ -47,10 +47,8 @@ export const backupCluster = route({
     const after = toIndex(query.after);
     const isSalvage = query.salvage === "true";
     const ctx = await context();
-    const cluster = isSalvage
-      ? await shardWith(ctx, query.shard)
-      : (await reachShard(ctx, query.shard)).cluster;
-    const inShard = (): RequestContext => ({ api, cluster, call: callOf(c, api.world, query.timeout_ms) });
+    const shard = isSalvage ? await shardWith(ctx, query.shard) : (await reachShard(ctx, query.shard)).shard;
+    const inShard = (): RequestContext => ({ api, shard, call: callOf(c, api.world, query.timeout_ms) });
     const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
     const first = await source.firstAfter(after);
     if (after > first.index)
@@ -73,9 +71,9 @@ export const backupCluster = route({
  * keep the time of that log's creation. Each shard has this log, so that no backup of a shard needs another shard.
  * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
  */
-async function firstBackupAt({ api, call, cluster }: RequestContext): Promise<number> {
+async function firstBackupAt({ api, call, shard }: RequestContext): Promise<number> {
   try {
-    const outcome = await api.router.command(call, cluster, createCommand(BACKUPS_LOG));
+    const outcome = await api.router.command(call, shard, createCommand(BACKUPS_LOG));
     return isRefused(outcome) ? 0 : outcome.state.createdAt;
   } catch (error) {
     if (error instanceof Problem && error.kind === "storage-full") return 0;

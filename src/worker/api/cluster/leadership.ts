@@ -51,11 +51,11 @@ export const transferLeadership = route({
  * and the problems of `Router.toLeader`.
  */
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
-  const { api, call, cluster } = ctx;
+  const { api, call, shard } = ctx;
   const { router, world } = api;
   const patienceMs = Number(call.env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
-    await router.toLeader(call, cluster, { kind: "transfer", to });
+    await router.toLeader(call, shard, { kind: "transfer", to });
     const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
@@ -64,14 +64,14 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
 
 /** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
 async function termLed(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   id: NodeId,
   until: number,
 ): Promise<Term | null> {
   const { world, roster } = api;
   while (world.now() < until) {
-    const member = roster.present(cluster).members.find((candidate) => candidate.id === id);
-    if (member === undefined) throw nodeNotFound(cluster.name, id);
+    const member = roster.present(shard).members.find((candidate) => candidate.id === id);
+    if (member === undefined) throw nodeNotFound(shard.name, id);
     // Asks only this member, because another member that hangs would delay the answer.
     const status = await statusOf(call.nodes, member, until - world.now());
     if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
@@ -98,8 +98,8 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     const seen = await surveyShard(ctx);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
-    const member = membersFound(seen, ctx.cluster).find((candidate) => candidate.id === node);
-    if (member === undefined) throw nodeNotFound(ctx.cluster.name, node);
+    const member = membersFound(seen, ctx.shard).find((candidate) => candidate.id === node);
+    if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
     await ctx.call.nodes.abort(member, erase !== undefined);
     if (id !== "leader" || seen.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);

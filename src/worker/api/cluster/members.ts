@@ -6,11 +6,11 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
 import { leaveSigns, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
-import { type Cluster, inIdentity, NODES_MAX } from "../../../routing/cluster.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { assertWithin } from "../../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { regions } from "../../../routing/regions.ts";
+import { inIdentity, NODES_MAX, type Shard } from "../../../routing/shard.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { reachShard } from "./surveys.ts";
@@ -96,7 +96,7 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
       const output: z.infer<typeof membersOutput> = { configuration, added };
       return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
     }
-    if (leftMs(ctx) <= retryMs || !passes(answer, asked)) throw refusalProblem(ctx.cluster, asked, answer);
+    if (leftMs(ctx) <= retryMs || !passes(answer, asked)) throw refusalProblem(ctx.shard, asked, answer);
     await ctx.api.world.sleep(retryMs);
   }
 }
@@ -110,8 +110,8 @@ async function attempt(
   ctx: RequestContext,
   asked: AskedChange,
 ): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
-  const { api, call, cluster } = ctx;
-  const send = (change: MembersChange) => api.router.toLeader(call, cluster, { kind: "members", change });
+  const { api, call, shard } = ctx;
+  const send = (change: MembersChange) => api.router.toLeader(call, shard, { kind: "members", change });
   const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
   // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
   const before = await send({ add: [], remove: [], expectedIndex });
@@ -120,13 +120,9 @@ async function attempt(
   assertSize(before.configuration, asked);
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
-  const shard = api.roster.exact(cluster);
-  const add = await reachingAll(
-    leftMs(ctx),
-    setUpEach({ ...ctx, cluster: shard }, before, asked),
-    incomplete,
-  );
-  await leaveSigns(call.nodes, shard, before, add);
+  const exact = api.roster.exact(shard);
+  const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
+  await leaveSigns(call.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }
@@ -146,23 +142,23 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
  * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
  */
 async function setUpEach(
-  { call: { nodes }, cluster: { name: cluster, regions, shards } }: RequestContext,
+  { call: { nodes }, shard: { name: shard, regions, shards } }: RequestContext,
   { configuration, configurationIndex }: MembersRefused,
   { add }: AskedChange,
 ): Promise<readonly NodeAddress[]> {
   const added: NodeAddress[] = [];
   let id = configuration.nextId;
   for (const { region } of add) {
-    const base = { cluster, ...inIdentity(shards), region, regions, configuration, configurationIndex };
-    while (!(await nodes.prepare({ cluster, id, region }, { ...base, id }))) id++;
-    await startPrepared(nodes, { cluster, id, region });
-    added.push({ cluster, id, region });
+    const base = { shard, ...inIdentity(shards), region, regions, configuration, configurationIndex };
+    while (!(await nodes.prepare({ shard, id, region }, { ...base, id }))) id++;
+    await startPrepared(nodes, { shard, id, region });
+    added.push({ shard, id, region });
     id++;
   }
   return added;
 }
 
-function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRefused): Problem {
+function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefused): Problem {
   const configuration = configurationOf(refused);
   switch (refused.reason) {
     case "not-ready":
@@ -179,7 +175,7 @@ function refusalProblem(cluster: Cluster, asked: AskedChange, refused: MembersRe
     }
     case "no-such-member": {
       const stranger = asked.remove.find((id) => !isMember(refused.configuration, id)) ?? 0;
-      return nodeNotFound(cluster.name, stranger);
+      return nodeNotFound(shard.name, stranger);
     }
     case "no-quorum":
       return new Problem(

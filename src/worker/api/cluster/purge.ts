@@ -2,9 +2,9 @@ import { clusterName } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { reachingAll } from "../../../routing/bootstrap.ts";
-import { clusterOf } from "../../../routing/cluster.ts";
 import { leftMs } from "../../../routing/context.ts";
 import * as purging from "../../../routing/purge.ts";
+import { shardOf } from "../../../routing/shard.ts";
 import { json, route } from "../../http/api-route.ts";
 
 const purgeInput = z
@@ -33,12 +33,12 @@ export const purgeCluster = route({
   responses: { 200: json("Nothing is left of it.", purgeOutput) },
   async handle({ c, body: { name }, context }) {
     const ctx = await context();
-    if (name === ctx.cluster.name)
+    if (name === ctx.shard.name)
       throw new Problem(
         "cluster-in-use",
         `${name} is the cluster that this Worker serves. Nothing was erased.`,
       );
-    const purged = purging.purgeCluster(ctx.call, clusterOf(name, ctx.cluster.regions));
+    const purged = purging.purgeCluster(ctx.call, shardOf(name, ctx.shard.regions));
     return c.json(
       await reachingAll(leftMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
     );

@@ -12,7 +12,7 @@ const [turnsMax, callsMax] = [32, 16];
  * later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
-  const hasSeveralShards = (): boolean => (ctx.api.roster.shards(ctx.cluster)?.length ?? 1) > 1;
+  const hasSeveralShards = (): boolean => (ctx.api.roster.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralShards()) return inTurns(ctx, steps);
   // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.
@@ -60,14 +60,14 @@ async function sendToHolders(
   ctx: RequestContext,
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
-  const { api, call, cluster } = ctx;
-  const holderOf = ({ name }: RestoreCommand) => api.shards.holder(cluster, name);
+  const { api, call } = ctx;
+  const holderOf = ({ name }: RestoreCommand) => api.shards.holder(ctx.shard, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
     if (own[0] === undefined || order >= callsMax) return own;
     const { shard, alias } = holderOf(own[0]);
     const carried = { ...call.carried, ...(alias !== null && { slot: alias }) };
     try {
-      return await sendToShard({ api, call: { ...call, carried }, cluster: shard }, own);
+      return await sendToShard({ api, call: { ...call, carried }, shard }, own);
     } catch (error) {
       // A split has become known. Steps that were done can be done again.
       if (own.some((step) => holderOf(step).shard.name !== shard.name)) return own;
@@ -84,18 +84,18 @@ async function sendToHolders(
  * shard may have that log: its name has an alias.
  */
 async function sendToShard(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   commands: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
-  const { answers } = await api.router.toLeader(call, cluster, { kind: "commands", commands });
+  const { answers } = await api.router.toLeader(call, shard, { kind: "commands", commands });
   for (const [at, answer] of answers.entries()) {
-    if (answer.kind === "failure") throw failureProblem(answer.reason, cluster.name, answer.limit);
+    if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;
     const name = commands[at]?.name ?? "";
     if (refusal.reason !== "moved") throw refusalProblem(refusal, name);
     // The later answers only repeat this refusal: they say nothing about their own names.
-    api.shards.learn(cluster, name, refusal.slot);
+    api.shards.learn(shard, name, refusal.slot);
     return commands.slice(at);
   }
   return [];

@@ -50,9 +50,9 @@ export class SalvageSource extends BackupSource {
 
   /** The slots that the shard would have without any split of its own. */
   get #firstSlots(): Slots {
-    const { api, cluster } = this.context();
-    const { shards } = this.#survivor?.identity ?? api.roster.exact(cluster);
-    return firstSlotsOf({ cluster: cluster.name, shards: shards ?? 1 });
+    const { api, shard } = this.context();
+    const { shards } = this.#survivor?.identity ?? api.roster.exact(shard);
+    return firstSlotsOf({ shard: shard.name, shards: shards ?? 1 });
   }
 
   protected override async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
@@ -89,14 +89,14 @@ export class SalvageSource extends BackupSource {
   #changed(): Problem {
     return new Problem(
       "no-leader",
-      `The log of ${this.context().cluster.name}/${this.#node} has changed. Ask again.`,
+      `The log of ${this.context().shard.name}/${this.#node} has changed. Ask again.`,
     );
   }
 
   #ask<R extends SalvageRequest | SalvagePartRequest>(request: R, node = this.#node): Promise<DoneAnswer<R>> {
-    const { api, call, cluster } = this.context();
+    const { api, call, shard } = this.context();
     this.queries += 1;
-    return api.router.toNode(call, cluster, node, request);
+    return api.router.toNode(call, shard, node, request);
   }
 
   protected override async *partsOf(page: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
@@ -148,7 +148,7 @@ export class SalvageSource extends BackupSource {
 
   #endWithoutLeader(): Promise<number> {
     const ctx = this.context();
-    const voters = this.#survivor === null ? ctx.cluster.members : votersIn(this.#survivor.configuration);
+    const voters = this.#survivor === null ? ctx.shard.members : votersIn(this.#survivor.configuration);
     const possible = possibleSplits(voters.map(({ region }) => region));
     const splits = new Map([...possible, ...(this.#last?.splits ?? [])].map((split) => [split.at, split]));
     return endOfSlots(ctx, this.#firstSlots, [...splits.values()]);

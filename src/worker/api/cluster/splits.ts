@@ -58,11 +58,11 @@ const refusals: Readonly<Record<SplitRefusal, string>> = {
 
 /** Throws the problem `split-refused`, and those of `Router.toLeader`. */
 async function send(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   asked: Omit<SplitRequest, "kind">,
 ): Promise<z.infer<typeof splitOutput>> {
   const request: SplitRequest = { kind: "split", ...asked };
-  const answer = await api.router.toLeader(call, cluster, request);
+  const answer = await api.router.toLeader(call, shard, request);
   if (answer.kind === "split") return { into: shardIdAt(answer.at) };
   throw new Problem("split-refused", refusals[answer.reason]);
 }

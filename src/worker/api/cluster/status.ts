@@ -30,10 +30,10 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   // An operator asks most often while a region hangs.
   const graceMs = 1.5 * hedgeMsOf(given.call.env);
   const ctx = { ...given, call: { ...given.call, graceMs } };
-  const { api, call, cluster } = ctx;
+  const { api, call, shard } = ctx;
   const [surveyed, delays] = await Promise.all([
     id === undefined ? surveyShards(ctx) : surveyOnly(ctx, id),
-    delaysIn(dispatchersOf(call.env), cluster, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
+    delaysIn(dispatchersOf(call.env), shard, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
   ]);
   const [shown] = surveyed;
   const { statuses, leader } = shown.seen;
@@ -43,9 +43,9 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
   return {
-    name: cluster.name,
+    name: shard.name,
     ...(jurisdiction && { jurisdiction }),
-    ...(api.roster.hasSeveral(cluster) && { shard: shardIdOf(shown.shard.name) }),
+    ...(api.roster.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
     unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),
@@ -59,7 +59,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
 
 async function surveyOnly(ctx: RequestContext, id: string): Promise<readonly [Surveyed]> {
   const there = await reachShard(ctx, id);
-  return [{ shard: there.cluster, seen: await surveyShard(there) }];
+  return [{ shard: there.shard, seen: await surveyShard(there) }];
 }
 
 function stateOf(surveyed: Surveyed): Omit<ShardOutput, "id"> {

@@ -3,13 +3,13 @@ import { isMember } from "../../../core/raft/configuration.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
-import { type Cluster, shardsOf } from "../../../routing/cluster.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
+import { type Shard, shardsOf } from "../../../routing/shard.ts";
 import { membersFound, type Survey } from "../../../routing/survey.ts";
 
 /** A shard, and what its nodes report. */
 export interface Surveyed {
-  readonly shard: Cluster;
+  readonly shard: Shard;
   readonly seen: Survey;
 }
 
@@ -20,12 +20,12 @@ const answerMs = 1_000;
 
 /** Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls `heard`. */
 function askMembers(
-  { api, call, cluster }: RequestContext,
+  { api, call, shard }: RequestContext,
   timeoutMs: number,
   heard?: () => void,
 ): Promise<Survey> {
-  return api.router.survey(call, cluster, timeoutMs, ({ identity, cuts }) => {
-    api.roster.learnShards(cluster, identity.shards ?? 1, cuts);
+  return api.router.survey(call, shard, timeoutMs, ({ identity, cuts }) => {
+    api.roster.learnShards(shard, identity.shards ?? 1, cuts);
     heard?.();
   });
 }
@@ -36,17 +36,17 @@ function askMembers(
  * would say "no leader" until the next append. `heard` is called after each answer.
  */
 export async function surveyShard(ctx: RequestContext, heard?: () => void): Promise<Survey> {
-  const { api, call, cluster } = ctx;
+  const { api, call, shard } = ctx;
   let seen = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are born. That moment must not look like an outage.
   for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(ctx) > answerMs; asks += 1) {
     await api.world.sleep(birth.pauseMs);
     seen = await askMembers(ctx, leftMs(ctx), heard);
   }
-  const sleeper = toWake(seen, cluster);
+  const sleeper = toWake(seen, shard);
   // No deadline: a leader that hangs may have used up the time of this call.
   if (sleeper !== undefined)
-    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, cluster, sleeper);
+    await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, shard, sleeper);
   return seen;
 }
 
@@ -54,7 +54,7 @@ export async function surveyShard(ctx: RequestContext, heard?: () => void): Prom
  * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
  * the clearing of a new shard, whose alarm may be lost.
  */
-function toWake(seen: Survey, shard: Cluster): NodeAddress | undefined {
+function toWake(seen: Survey, shard: Shard): NodeAddress | undefined {
   const { leader, statuses, found } = seen;
   const members = membersFound(seen, shard);
   const sleepers = members.filter(({ id }) =>
@@ -90,14 +90,14 @@ function hasUnborn({ statuses, configuration }: Survey): boolean {
  */
 export async function surveyShards(ctx: RequestContext): Promise<readonly [Surveyed, ...Surveyed[]]> {
   const begun = new Map<string, Promise<Surveyed>>();
-  const once = (shard: Cluster): Promise<Surveyed> => {
+  const once = (shard: Shard): Promise<Surveyed> => {
     const surveyed =
-      begun.get(shard.name) ?? surveyShard({ ...ctx, cluster: shard }, all).then((seen) => ({ shard, seen }));
+      begun.get(shard.name) ?? surveyShard({ ...ctx, shard }, all).then((seen) => ({ shard, seen }));
     begun.set(shard.name, surveyed);
     return surveyed;
   };
-  const all = () => [once(ctx.cluster), ...shardsKnown(ctx).slice(1).map(once)] as const;
-  if (ctx.cluster.shards > 1) await countShards(ctx);
+  const all = () => [once(ctx.shard), ...shardsKnown(ctx).slice(1).map(once)] as const;
+  if (ctx.shard.shards > 1) await countShards(ctx);
   for (;;) {
     const names = String(shardsKnown(ctx).map(({ name }) => name));
     const surveyed = await Promise.all(all());
@@ -115,28 +115,28 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
   await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
   // The nearest known shard before it is an ancestor, or has the slots that it would have.
-  const nearest = () => shardsKnown(ctx).findLast(({ name }) => firstSlotOf(name) <= slot) ?? ctx.cluster;
+  const nearest = () => shardsKnown(ctx).findLast(({ name }) => firstSlotOf(name) <= slot) ?? ctx.shard;
   for (;;) {
-    const cluster = nearest();
-    if (shardIdOf(cluster.name) === id) return { ...ctx, cluster };
-    const isNearer = (): boolean => nearest().name !== cluster.name;
-    await askUntil({ ...ctx, cluster }, isNearer);
+    const shard = nearest();
+    if (shardIdOf(shard.name) === id) return { ...ctx, shard };
+    const isNearer = (): boolean => nearest().name !== shard.name;
+    await askUntil({ ...ctx, shard }, isNearer);
     // The nodes that answered may lag. Only a leader can tell that there is no such shard.
-    if (!isNearer()) await askShard({ ...ctx, cluster }, { kind: "ends", names: [] }, newest);
+    if (!isNearer()) await askShard({ ...ctx, shard }, { kind: "ends", names: [] }, newest);
     if (!isNearer()) break;
   }
   const ids = shardsKnown(ctx).map(({ name }) => shardIdOf(name));
-  const detail = `The cluster ${ctx.cluster.name} has no shard ${id}, only: ${ids.join(", ")}.`;
+  const detail = `The cluster ${ctx.shard.name} has no shard ${id}, only: ${ids.join(", ")}.`;
   throw new Problem("shard-not-found", detail);
 }
 
 /** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
-const shardsKnown = ({ api, cluster }: RequestContext): readonly Cluster[] =>
-  api.roster.shards(cluster) ?? shardsOf(cluster);
+const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
+  api.roster.shards(shard) ?? shardsOf(shard);
 
 /** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */
 export async function countShards(ctx: RequestContext): Promise<void> {
-  if (ctx.api.roster.shards(ctx.cluster) === null) await askUntil(ctx, () => true);
+  if (ctx.api.roster.shards(ctx.shard) === null) await askUntil(ctx, () => true);
 }
 
 /** Asks the members of the context's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */

@@ -3,8 +3,8 @@ import type { NodeId } from "../../../core/raft/types.ts";
 import type { Salvaged } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { type Cluster, shardsOf, splitOff } from "../../../routing/cluster.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
+import { type Shard, shardsOf, splitOff } from "../../../routing/shard.ts";
 import type { Survey } from "../../../routing/survey.ts";
 import { countShards } from "./surveys.ts";
 
@@ -12,18 +12,16 @@ import { countShards } from "./surveys.ts";
  * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
  * named it, so its objects are placed already.
  */
-export async function shardWith(ctx: RequestContext, id: string): Promise<Cluster> {
-  const { api, cluster } = ctx;
+export async function shardWith(ctx: RequestContext, id: string): Promise<Shard> {
+  const { api, shard } = ctx;
   await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
-  const known = (api.roster.shards(cluster) ?? shardsOf(cluster)).find(
-    ({ name }) => firstSlotOf(name) === slot,
-  );
-  return known ?? splitOff(api.roster.exact(cluster), { at: slot, regions: cluster.regions });
+  const known = (api.roster.shards(shard) ?? shardsOf(shard)).find(({ name }) => firstSlotOf(name) === slot);
+  return known ?? splitOff(api.roster.exact(shard), { at: slot, regions: shard.regions });
 }
 
 const shardStatusOf = (ctx: RequestContext): Promise<Survey> =>
-  ctx.api.router.survey(ctx.call, ctx.cluster, leftMs(ctx));
+  ctx.api.router.survey(ctx.call, ctx.shard, leftMs(ctx));
 
 /** A node of a new shard has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
@@ -45,7 +43,7 @@ export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
     .filter(hasLog)
     .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
   const silent = [...found.keys()].filter((id) => found.get(id) === "unreachable");
-  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", ctx.cluster.name);
+  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", ctx.shard.name);
   return { nodes, silent };
 }
 
@@ -76,10 +74,10 @@ export async function endOfSlots(
   const later = splits.filter((split) => split.at > from);
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
   const bornAt = async (split: Candidate): Promise<number> => {
-    const cluster = splitOff(ctx.cluster, split);
-    const { statuses, found } = await shardStatusOf({ ...ctx, cluster });
+    const shard = splitOff(ctx.shard, split);
+    const { statuses, found } = await shardStatusOf({ ...ctx, shard });
     if ([...found.values()].every((one) => one === "unreachable"))
-      throw failureProblem("not-leader", cluster.name);
+      throw failureProblem("not-leader", shard.name);
     return statuses.some(hasLog) ? split.at : until;
   };
   return Math.min(released, ...(await Promise.all(later.filter((split) => split.at < released).map(bornAt))));

@@ -136,14 +136,14 @@ export const limitTenant = route({
 /** Stores a tenant's limits in every shard. A shard that fails does not keep the others from storing them. */
 async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array): Promise<void> {
   // Otherwise a new isolate asks the first shard first, which takes all the time if that shard has no leader.
-  if (ctx.cluster.shards > 1) await countShards(ctx);
-  const results = await inEachShard(ctx, async (shard) => {
+  if (ctx.shard.shards > 1) await countShards(ctx);
+  const results = await inEachShard(ctx, async (there) => {
     try {
-      await storeIn(shard, key, value);
+      await storeIn(there, key, value);
       return [];
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      return [{ id: shardIdOf(shard.cluster.name), problem }];
+      return [{ id: shardIdOf(there.shard.name), problem }];
     }
   });
   const failed = results.flat();
@@ -157,22 +157,22 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
   throw new Problem(kind, detail, problem.options);
 }
 
-async function storeIn(shard: RequestContext, key: string, value: Uint8Array): Promise<void> {
-  await carryOut(shard, createCommand(TENANTS_LOG));
+async function storeIn(there: RequestContext, key: string, value: Uint8Array): Promise<void> {
+  await carryOut(there, createCommand(TENANTS_LOG));
   try {
-    await carryOut(shard, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+    await carryOut(there, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
-    if (!(error instanceof Problem && error.kind === "overtaken" && shard.cluster.isSplitOff)) throw error;
+    if (!(error instanceof Problem && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
     // The newer change may be this one: a shard inherits what was stored just before its split.
-    const { stored } = await storedIn(shard, key, newest);
+    const { stored } = await storedIn(there, key, newest);
     if (String(stored) !== String(value)) throw error;
   }
 }
 
 /** The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true. */
-async function storedIn(shard: RequestContext, prefix: string, fresh: Freshness) {
+async function storedIn(there: RequestContext, prefix: string, fresh: Freshness) {
   const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
-  const { result, index } = await ask(shard, first, fresh);
+  const { result, index } = await ask(there, first, fresh);
   const [document] = result.kind === "documents" ? result.documents : [];
   return { stored: document?.key === prefix ? document.value : null, index };
 }
@@ -184,11 +184,11 @@ interface Seen {
 }
 
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
-async function seenBy({ api, call, cluster }: RequestContext, asksMembers: boolean): Promise<Seen> {
+async function seenBy({ api, call, shard }: RequestContext, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
   const [surveyed, owners] = await Promise.all([
-    asksMembers ? surveyShards({ api, call: { ...call, deadline }, cluster }) : [],
-    ownersIn(dispatchersOf(call.env), cluster, seenMs),
+    asksMembers ? surveyShards({ api, call: { ...call, deadline }, shard }) : [],
+    ownersIn(dispatchersOf(call.env), shard, seenMs),
   ]);
   const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
@@ -243,15 +243,15 @@ async function counted(
   const limits = { appends_per_second: appendsPerSecond, ...others };
   const calls = { left: Math.floor(parts) };
   // An index means something only in its own shard.
-  const once = await inEachShard(ctx, (shard) =>
-    usedIn(shard, prefix, calls, shard.cluster.name === ctx.cluster.name ? notOlderThan(index) : fresh),
+  const once = await inEachShard(ctx, (there) =>
+    usedIn(there, prefix, calls, there.shard.name === ctx.shard.name ? notOlderThan(index) : fresh),
   );
   // A shard that has split since its count began has also counted logs of the next shard.
   const used = await Promise.all(
     once.map((one, place) => {
-      const next = once[place + 1]?.shard.cluster;
+      const next = once[place + 1]?.there.shard;
       const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
-      return hasSplit ? usedIn(one.shard, prefix, calls, fresh) : one;
+      return hasSplit ? usedIn(one.there, prefix, calls, fresh) : one;
     }),
   );
   const sum = (name: "logs" | "bytes"): number => used.reduce((total, one) => total + one[name], 0);
@@ -260,19 +260,19 @@ async function counted(
 }
 
 /** What the logs with a prefix hold in one shard, and the splits that came before. All shards share the `calls` that are left. */
-async function usedIn(shard: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
+async function usedIn(there: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
   let cuts: Answer["cuts"];
   do {
     calls.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askShard(shard, query, fresh);
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askShard(there, query, fresh);
     if (after === "") cuts = answer.cuts;
     logs += answer.result.logs;
     bytes += answer.result.bytes;
     after = answer.result.next;
     if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
   } while (after !== null && calls.left > 0);
-  return { shard, cuts, logs, bytes, complete: after === null };
+  return { there, cuts, logs, bytes, complete: after === null };
 }

@@ -178,7 +178,7 @@ async function open(
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
   const call = ctx.call.place === null ? ctx.call : reader.atSameNode(ctx.call);
-  return openSocket({ ...ctx, call, cluster: reader.shard }, { face, grant, protocol, position });
+  return openSocket({ ...ctx, call, shard: reader.shard }, { face, grant, protocol, position });
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */

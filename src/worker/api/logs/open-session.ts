@@ -37,9 +37,9 @@ export const openSession = route({
     const ctx = await context();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const { shard: cluster, alias: slot } = await holderOf(ctx, log);
+    const { shard, alias: slot } = await holderOf(ctx, log);
     const terms = log === null || slot === null ? {} : { alias: { log, slot } };
-    return openSocket({ ...ctx, cluster }, { face: "session", grant, protocol, position: null, ...terms });
+    return openSocket({ ...ctx, shard }, { face: "session", grant, protocol, position: null, ...terms });
   },
 });
 
@@ -47,7 +47,7 @@ export const openSession = route({
 async function holderOf(ctx: RequestContext, log: string | null): Promise<Holder> {
   if (log === null) {
     await askShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
-    return { shard: ctx.cluster, alias: null };
+    return { shard: ctx.shard, alias: null };
   }
   const query = { kind: "describe", name: log } as const;
   const found = await ask(ctx, query, notOlderThan(0));

@@ -5,9 +5,9 @@ import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { delaysIn, ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
-import type { Cluster } from "../../../routing/cluster.ts";
 import { ask, askShard, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import { dispatchersOf } from "../../../routing/jurisdiction.ts";
+import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
@@ -61,7 +61,7 @@ export const metrics = route({
   },
   async handle({ c, query, context }) {
     const ctx = await context();
-    const { cluster } = ctx;
+    const { shard: cluster } = ctx;
     const surveyed = await surveyShards(ctx);
     assertBootstrapped(surveyed);
     const nodes =
@@ -90,7 +90,7 @@ export const metrics = route({
   },
 });
 
-function nodesText(cluster: Cluster, surveyed: readonly Surveyed[]): string {
+function nodesText(cluster: Shard, surveyed: readonly Surveyed[]): string {
   const measured = surveyed.flatMap(({ shard, seen }) =>
     membersSeen({ shard, seen }).map((member) => {
       const status = seen.found.get(member.id);
@@ -113,7 +113,7 @@ const replacements: Metric<Surveyed> = {
     configuration === null ? undefined : (configuration.replacement?.count ?? 0),
 };
 
-function replacementsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+function replacementsText({ name: cluster }: Shard, surveyed: readonly Surveyed[]): string {
   return exposition("timberline_", [replacements], surveyed, ({ shard }) => ({
     cluster,
     ...(surveyed.length > 1 && { shard: shardIdOf(shard.name) }),
@@ -136,7 +136,7 @@ const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
 ];
 
 /** A cluster with one shard has none of these metrics, until it splits or needs to. */
-function shardsText({ name: cluster }: Cluster, surveyed: readonly Surveyed[]): string {
+function shardsText({ name: cluster }: Shard, surveyed: readonly Surveyed[]): string {
   const shards = surveyed.map(({ shard, seen }) => ({ id: shardIdOf(shard.name), ...growthOf(seen) }));
   if (shards.length === 1 && !shards.some(({ split, overload }) => split ?? overload)) return "";
   return (
@@ -187,7 +187,7 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
   const { result, shard } = await ask(ctx, { kind: "documents", name: log, ...page }, here);
   if (result.kind !== "documents" || result.documents.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
-  const { result: after } = await askShard({ ...ctx, cluster: shard }, { kind: "ends", names: [log] }, here);
+  const { result: after } = await askShard({ ...ctx, shard }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
   return result.documents.map((document) => {
     const { position } = consumerIn(document);

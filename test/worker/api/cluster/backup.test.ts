@@ -30,7 +30,7 @@ async function partsIn(response: Response): Promise<readonly Part[]> {
 describe("a backup", () => {
   test("has a head, the rows and an end, at the newest index", async () => {
     const [head, rows, end] = await backup();
-    expect(head).toEqual({ kind: "head", cluster: "main", since: expect.any(Number) });
+    expect(head).toEqual({ kind: "head", shard: "main", since: expect.any(Number) });
     expect(rows).toMatchObject({ kind: "rows", after: 0, upTo: 2, entries: [{ index: 1 }, { index: 2 }] });
     expect(end).toEqual({ kind: "end", index: 2, at: api.now, slots: { from: 0, until: 0x1_0000 } });
   });

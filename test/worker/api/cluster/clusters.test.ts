@@ -188,7 +188,7 @@ describe("a shard whose nodes have all lost their storage", () => {
     api.nodes.down.add("main/0");
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject(problem(503, "no-leader"));
     await refusedAs("cluster-incomplete");
-    expect(await api.nodes.status({ cluster: "main", id: 1, region: "" })).toBeNull();
+    expect(await api.nodes.status({ shard: "main", id: 1, region: "" })).toBeNull();
     expect(await api.send("GET", "/v1/cluster")).toMatchObject({ status: 200, json: { leader: null } });
   });
 

@@ -22,7 +22,7 @@ export function report({ nodes }: Harness, shard: string, facts: Partial<Status>
   const statusOf = nodes.status.bind(nodes);
   nodes.status = async (address) => {
     const status = await statusOf(address);
-    return status !== null && address.cluster === shard ? { ...status, ...facts } : status;
+    return status !== null && address.shard === shard ? { ...status, ...facts } : status;
   };
 }
 

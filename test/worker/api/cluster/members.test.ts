@@ -68,9 +68,9 @@ describe("a change of members", () => {
     await remove(3);
     api.nodes.membership.isQuick = false;
     await change({ add: [{ region: "oc" }] });
-    const identity = (await api.nodes.status({ cluster: "main", id: 4, region: "oc" }))?.identity;
+    const identity = (await api.nodes.status({ shard: "main", id: 4, region: "oc" }))?.identity;
     expect(identity).toMatchObject({
-      ...{ cluster: "main", id: 4, region: "oc", regions: ["wnam", "enam", "weur"] },
+      ...{ shard: "main", id: 4, region: "oc", regions: ["wnam", "enam", "weur"] },
       ...{ configuration: { voters: [1, 2], learners: [] }, configurationIndex: 20 },
     });
   });

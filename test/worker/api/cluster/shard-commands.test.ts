@@ -81,7 +81,7 @@ test("`shards cancel` cancels a split only while it copies", async () => {
     stdout: "The split is cancelled, and shard 8 keeps all its logs.\n",
   });
   expect(ask.mock.lastCall?.slice(0, 2)).toMatchObject([
-    { cluster: "main~8" },
+    { shard: "main~8" },
     { kind: "split", cancel: split.at },
   ]);
 });

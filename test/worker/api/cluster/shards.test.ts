@@ -68,7 +68,7 @@ describe("the status", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     try {
       const answer = api.send("GET", cluster);
-      await vi.waitFor(() => expect(status.mock.calls.map(([node]) => node.cluster)).toContain("main~c"), {
+      await vi.waitFor(() => expect(status.mock.calls.map(([node]) => node.shard)).toContain("main~c"), {
         interval: 1,
         timeout: 4_000,
       });
@@ -91,7 +91,7 @@ test("a request for a shard that only a wrong SHARDS has makes no such shard, so
   stop(api, "main", 1, 2, 3);
   const wrong = configured(api, "16");
   await wrong.sendJson("POST", `${cluster}/leader?shard=1`, { node: 2 });
-  expect(await api.nodes.status({ cluster: "main~1", id: 1, region: "wnam" })).toBeNull();
+  expect(await api.nodes.status({ shard: "main~1", id: 1, region: "wnam" })).toBeNull();
   api.nodes.down.clear();
   expect(idsIn(await wrong.send("GET", cluster))).toEqual(ids);
 });
@@ -107,11 +107,11 @@ test("leadership, members and a crash concern only the shard that is named", asy
     { leader: 1, configuration: { voters: [1, 2, 3, 4] } },
     { leader: 1, configuration: { voters: [1, 2] } },
   ]);
-  const added = await api.nodes.status({ cluster: "main~8", id: 4, region: "oc" });
+  const added = await api.nodes.status({ shard: "main~8", id: 4, region: "oc" });
   expect(added?.identity.shards).toBe(4);
   const abort = vi.spyOn(api.nodes, "abort");
   await api.sibling().send("POST", "/v1/local/nodes/2/abort?shard=c");
-  expect(abort.mock.calls).toMatchObject([[{ cluster: "main~c", id: 2 }, false]]);
+  expect(abort.mock.calls).toMatchObject([[{ shard: "main~c", id: 2 }, false]]);
 });
 
 test("the cluster is ready only if each shard has a leader", async () => {
@@ -156,7 +156,7 @@ describe("a tenant", () => {
     // The clock of the harness moves as soon as one shard waits, so that shard must come last.
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (...asked) => {
-      if (asked[0].cluster === "main") await new Promise((resolve) => setTimeout(resolve));
+      if (asked[0].shard === "main") await new Promise((resolve) => setTimeout(resolve));
       return ask(...asked);
     };
     const detail = expect.stringMatching(/old limits: 0\. Send the same request again/);

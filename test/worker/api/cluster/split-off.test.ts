@@ -3,22 +3,22 @@ import { shardNameAt } from "../../../../src/core/log/slot.ts";
 import { bootstrapIdentity } from "../../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../../src/core/raft/types.ts";
 import { bootstrap } from "../../../../src/routing/bootstrap.ts";
-import { clusterOf } from "../../../../src/routing/cluster.ts";
+import { shardOf } from "../../../../src/routing/shard.ts";
 import { Harness, problem } from "../harness.ts";
 import { report, stop } from "./four-shards.ts";
 
 const cluster = "/v1/cluster";
 const regions = ["oc", "apac", "eeur"];
 const origin = { shard: "main", index: toIndex(1), members: [] };
-const nodesAt = (at: number) => clusterOf(shardNameAt("main", at), regions).members;
+const nodesAt = (at: number) => shardOf(shardNameAt("main", at), regions).members;
 
 /** A new isolate of `main`, from which shard 8 has split off, and from that shard c. Only shard 8 knows of c. */
 async function afterSplits(isBorn = true): Promise<Harness> {
   const api = new Harness();
   await api.bootstrap();
   for (const node of [0x8000, 0xc000].flatMap(nodesAt)) {
-    await api.nodes.prepare(node, { ...bootstrapIdentity(node.cluster, node.id, regions), origin });
-    if (isBorn || node.cluster === "main~8") await api.nodes.start(node);
+    await api.nodes.prepare(node, { ...bootstrapIdentity(node.shard, node.id, regions), origin });
+    if (isBorn || node.shard === "main~8") await api.nodes.start(node);
   }
   const cuts = [0x8000, 0xc000].map((at) => ({ at, regions }));
   report(api, "main", { cuts: cuts.slice(0, 1) });
@@ -78,7 +78,7 @@ test("nothing starts empty nodes in a shard that was split off and has lost its 
   await api.bootstrap();
   const added = await api.sendJson("POST", `${cluster}/members?shard=c`, { add: [{ region: "oc" }] });
   expect(added.status).toBe(503);
-  await bootstrap(api.nodes, clusterOf("main~c", regions), 1_000);
+  await bootstrap(api.nodes, shardOf("main~c", regions), 1_000);
   expect(await Promise.all(nodesAt(0xc000).map((node) => api.nodes.status(node)))).toEqual([
     null,
     null,

@@ -8,14 +8,14 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { assertWithin } from "./jurisdiction.ts";
 import { isRegion, neighbourOf } from "./regions.ts";
 
-/** The most nodes of a cluster. At its bootstrap their number is odd. */
+/** The most nodes of a shard. At its bootstrap their number is odd. */
 export const NODES_MAX = 7;
 
 /**
  * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for the whole cluster. At
  * the bootstrap, node k of each shard lives in the k-th region.
  */
-export interface Cluster {
+export interface Shard {
   readonly name: string;
   /** How many shards the cluster had at its bootstrap. This may be only what is configured: `Roster.exact` has the true number. */
   readonly shards: number;
@@ -27,33 +27,33 @@ export interface Cluster {
   readonly members: readonly NodeAddress[];
 }
 
-/** Names the nodes of a cluster at its bootstrap. */
-export function clusterOf(name: string, regions: readonly string[], shards = 1): Cluster {
-  const members = regions.map((region, at) => ({ cluster: name, id: at + 1, region }));
+/** Names the nodes of a shard at its bootstrap. */
+export function shardOf(name: string, regions: readonly string[], shards = 1): Shard {
+  const members = regions.map((region, at) => ({ shard: name, id: at + 1, region }));
   return { name, shards, regions, members };
 }
 
 /** The shards of a cluster at its bootstrap, in the order of their slots. `shards` is their number. */
-export function shardsOf({ name, regions, shards: wanted }: Cluster, shards = wanted): readonly Cluster[] {
+export function shardsOf({ name, regions, shards: wanted }: Shard, shards = wanted): readonly Shard[] {
   const nameAt = (at: number): string => shardNameAt(clusterNameOf(name), (at * SLOTS) / shards);
-  return Array.from({ length: shards }, (_, at) => clusterOf(nameAt(at), regions, shards));
+  return Array.from({ length: shards }, (_, at) => shardOf(nameAt(at), regions, shards));
 }
 
 /** The shard that a split has made in a cluster. */
-export function splitOff({ name, shards }: Cluster, { at, regions }: Cut): Cluster {
-  return { ...clusterOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
+export function splitOff({ name, shards }: Shard, { at, regions }: Cut): Shard {
+  return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
 /** The address of a shard's witness (decision 3). All first nodes may be in one region, and lose their storage with it. */
-export function witnessOf({ name, regions: [first = ""] }: Cluster): NodeAddress {
-  return { cluster: name, id: 0, region: neighbourOf(first) };
+export function witnessOf({ name, regions: [first = ""] }: Shard): NodeAddress {
+  return { shard: name, id: 0, region: neighbourOf(first) };
 }
 
 /** The number of shards, as a node's identity has it. */
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
-/** Whether a cluster can have this many nodes. */
-export function isClusterSize(size: number): boolean {
+/** Whether a shard can have this many nodes. */
+export function isShardSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 
@@ -78,7 +78,7 @@ export function ownRegions(env: Env): readonly string[] {
   const unknown = regions.find((region) => !isRegion(region));
   if (unknown !== undefined)
     throw new Problem("misconfigured", `REGIONS names "${unknown}", which is not a location hint.`);
-  if (!isClusterSize(regions.length)) {
+  if (!isShardSize(regions.length)) {
     throw new Problem(
       "misconfigured",
       `REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
@@ -95,16 +95,15 @@ function configuredShards({ SHARDS = "" }: Env): number {
   throw new Problem("misconfigured", `SHARDS is "${SHARDS}"; it must be one of ${shardCounts.join(", ")}.`);
 }
 
-let last: (Record<"regions" | "shards" | "jurisdiction", unknown> & { readonly cluster: Cluster }) | null =
-  null;
+let last: (Record<"regions" | "shards" | "jurisdiction", unknown> & { readonly shard: Shard }) | null = null;
 
-/** This Worker's cluster at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
-export function ownCluster(env: Env): Cluster {
+/** This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
+export function firstShard(env: Env): Shard {
   const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
   const { SHARDS: shards, JURISDICTION: jurisdiction } = env;
   const name = clusterNameFrom(env);
   if (
-    last?.cluster.name !== name ||
+    last?.shard.name !== name ||
     last.regions !== regions ||
     last.shards !== shards ||
     last.jurisdiction !== jurisdiction
@@ -113,7 +112,7 @@ export function ownCluster(env: Env): Cluster {
       regions,
       shards,
       jurisdiction,
-      cluster: clusterOf(name, ownRegions(env), configuredShards(env)),
+      shard: shardOf(name, ownRegions(env), configuredShards(env)),
     };
-  return last.cluster;
+  return last.shard;
 }
