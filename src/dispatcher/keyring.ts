@@ -7,7 +7,7 @@ import type { RegistryParts } from "./registry.ts";
 
 /**
  * The keys of a cluster's subscriptions, created when they are needed, and rotated on schedule. The object keeps them itself,
- * not in the cluster. So backups do not have them, and strangers who ask for them wake no node. Lost keys are replaced.
+ * not in the cluster. So backups do not have them, and anonymous callers who ask for them wake no node. Lost keys are replaced.
  */
 export class Keyring {
   readonly #around: Pick<RegistryParts, "now" | "note" | "noted">;

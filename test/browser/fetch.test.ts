@@ -42,9 +42,9 @@ test("it can read why it was refused", async () => {
     async ({ url, token }) => {
       const headers = { Authorization: `Bearer ${token}` };
       const answer = await fetch(url, { method: "POST", headers, body: "x" });
-      const stranger = await fetch(url);
+      const anonymous = await fetch(url);
       const { type } = await answer.json();
-      return { status: answer.status, type, challenge: stranger.headers.get("WWW-Authenticate") };
+      return { status: answer.status, type, challenge: anonymous.headers.get("WWW-Authenticate") };
     },
     { url: scene.records("nowhere"), token: await scene.token("nowhere") },
   );

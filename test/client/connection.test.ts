@@ -230,10 +230,10 @@ describe("a request", () => {
       "leads to another one (308): https://new.test/",
     );
     for (const page of ["<h1>Sign in</h1>", "{}"]) {
-      const stranger = clientOf([new Response(page), new Response(page)]);
-      await expect(stranger.log.page()).rejects.toThrow("The answer 200 is not of Timberline");
-      await expect(stranger.log.append({ json: 1 })).rejects.toBeInstanceOf(OutcomeUnknownError);
-      expect(stranger.requests).toHaveLength(2);
+      const foreign = clientOf([new Response(page), new Response(page)]);
+      await expect(foreign.log.page()).rejects.toThrow("The answer 200 is not of Timberline");
+      await expect(foreign.log.append({ json: 1 })).rejects.toBeInstanceOf(OutcomeUnknownError);
+      expect(foreign.requests).toHaveLength(2);
     }
   });
 

@@ -59,8 +59,8 @@ describe("pages of other origins", () => {
     const socket = new Socket(cluster.url, "/v1/logs/a/records?from=earliest", { Origin: others, ...bearer });
     expect(await socket.untilTexts(0, 1)).toContain("first");
     socket.close();
-    const stranger = new Socket(cluster.url, "/v1/logs/a/records", { Origin: ours });
-    expect(await stranger.untilClosed()).toMatchObject({ code: 1006 });
+    const foreign = new Socket(cluster.url, "/v1/logs/a/records", { Origin: ours });
+    expect(await foreign.untilClosed()).toMatchObject({ code: 1006 });
   });
 });
 
@@ -80,8 +80,8 @@ describe("a local cluster without a secret", () => {
   );
 
   test("opens no socket for pages from elsewhere", async () => {
-    const stranger = new Socket(cluster.url, "/v1/sessions", { Origin: others });
-    expect(await stranger.untilClosed()).toMatchObject({ code: 1006 });
+    const foreign = new Socket(cluster.url, "/v1/sessions", { Origin: others });
+    expect(await foreign.untilClosed()).toMatchObject({ code: 1006 });
     const neighbour = new Socket(cluster.url, "/v1/sessions", { Origin: "http://localhost:5173" });
     expect(await neighbour.until("welcome")).toHaveProperty("tails_max");
     neighbour.close();

@@ -36,11 +36,11 @@ test("many requests at once wait for one fetch of the provider's keys, though th
   expect(provider.asked).toBe(2);
 });
 
-test("keys that are known verify while the provider is down; strangers are refused at once", async () => {
+test("keys that are known verify while the provider is down; unknown keys are refused at once", async () => {
   const [known] = provider.signers;
   provider.instead = (response) => response.destroy();
-  const stranger = await (await Signer.make("ES256", "stranger")).token({ aud: "log" });
-  const tokens = [await known?.token({ aud: "log" }), stranger, await known?.token({ aud: "another" })];
+  const foreign = await (await Signer.make("ES256", "foreign")).token({ aud: "log" });
+  const tokens = [await known?.token({ aud: "log" }), foreign, await known?.token({ aud: "another" })];
   const answers = await Promise.all(tokens.map((token) => ask(token ?? "")));
   expect(answers).toEqual([200, 401, 401]);
 });

@@ -113,7 +113,7 @@ describe("the control routes", () => {
     expect(jwks.text).not.toContain('"d"');
   });
 
-  it("let strangers ask for keys, and send forged tokens, without waking a node", async () => {
+  it("let anonymous callers ask for keys, and send forged tokens, without waking a node", async () => {
     const { harness: all, dispatchers: objects, send: ask } = served();
     await ask("PUT", "subscriptions/pulled", pull);
     const asked = all.nodes.asked.length;
@@ -264,7 +264,7 @@ describe("a wrong request", () => {
     ]);
   });
 
-  it("of a stranger to a worker's route gets one answer, whatever exists, and its body is not looked at", async () => {
+  it("of an anonymous caller to a worker's route gets one answer, whatever exists, and its body is not looked at", async () => {
     const { harness: all, dispatchers: objects, ref, token } = await claimed();
     await all.send("PUT", "/v1/stream/__ds/subscriptions/hook", { body: JSON.stringify(hook) });
     const operations = objects.operations.length;

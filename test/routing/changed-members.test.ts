@@ -123,9 +123,9 @@ describe("a member that was not told of the last change", () => {
     absent(1, 2, 3, 4, 5, 6);
     await replaceAll(7, 8, 9);
     absent();
-    const stranger = api.sibling();
-    stranger.nodes.probed.length = 0;
-    expect(await stranger.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
+    const sibling = api.sibling();
+    sibling.nodes.probed.length = 0;
+    expect(await sibling.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
     expect(probed()).toEqual([1, 4, 7, 10]);
     expect(ids(await api.sibling().send("GET", "/v1/cluster"))).toEqual([10, 11, 12]);
   });

@@ -30,7 +30,7 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
   expect(findings).toEqual([]);
   expect([...marks].filter((name) => name.startsWith("fault: ")).sort()).toMatchInlineSnapshot(`
     [
-      "fault: a stranger's message",
+      "fault: a non-member's message",
       "fault: acknowledgement held back",
       "fault: alarm doubled",
       "fault: alarm early",

@@ -75,7 +75,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-it("strangers leave nothing in an object that delivers", async () => {
+it("anonymous callers leave nothing in an object that delivers", async () => {
   const wrong = await send("POST", "__ds/subscriptions/none/ack", { wake_id: "w", generation: 1 }, "token");
   expect(wrong.status).toBe(401);
   expect(await (await send("GET", "__ds/jwks.json")).json()).toEqual({ keys: [] });

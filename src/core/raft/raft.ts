@@ -14,7 +14,7 @@ import {
 import type { LeaderDurable, Message } from "./messages.ts";
 import { beginRead, readsWantEntry, settleReads } from "./reads.ts";
 import type { DurableMark, NotTaken, Ready } from "./ready.ts";
-import { dismissStranger, isHeard, receive, soundnessOf } from "./receive.ts";
+import { dismissNonMember, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
 import { compact } from "./snapshot.ts";
@@ -48,7 +48,7 @@ export class Raft {
     this.#expectTaken();
     if (message.to !== state.id || message.from === state.id) return;
     if (!isHeard(state, message)) {
-      dismissStranger(state, message);
+      dismissNonMember(state, message);
       return;
     }
     if (state.isRemoved) return;

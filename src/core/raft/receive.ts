@@ -172,7 +172,7 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
  * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes, or acts
  * as the leader of an older term. Nothing else changes here.
  */
-export function dismissStranger(state: State, message: Message): void {
+export function dismissNonMember(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;
   const { from: to } = message;
   const asksForVotes = message.type === "PreVote" || message.type === "RequestVote";

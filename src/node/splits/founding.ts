@@ -45,7 +45,7 @@ export class Founding {
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
   /** How many sources in a row have said that they belong to no shard. */
-  #strangers = 0;
+  #unknownAnswers = 0;
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
@@ -148,10 +148,10 @@ export class Founding {
     const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
     // After a cancellation no leader calls any more, and all members that this node knows may be replaced.
     this.#addSources(answer?.voters ?? []);
-    this.#strangers =
-      answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#strangers + 1 : 0;
+    this.#unknownAnswers =
+      answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
     // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
-    const isOrphan = this.upTo === 0 && this.#strangers >= this.#sources.length;
+    const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || page?.isOver) {
       this.#giveUp();
       return false;

@@ -36,7 +36,7 @@ export function endWithReader(): void {
 
 /**
  * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
- * formats it. Strangers may have written the strings in the value, so they pass through `visible` before `text` gets them.
+ * formats it. Anyone may have written the strings in the value, so they pass through `visible` before `text` gets them.
  */
 export async function answer<T>(value: T, text: (value: T) => string): Promise<void> {
   const lines = globalOptions.json

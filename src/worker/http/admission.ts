@@ -4,7 +4,7 @@ import type { Env } from "../../protocol/platform/env.ts";
 import { costMs, RateLimiter, tenantQuotaOf } from "../../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
-import { addressOf, STRANGERS } from "../auth/strangers.ts";
+import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
 import type { AppEnv } from "./app-env.ts";
 import type { Sender } from "./held-bytes.ts";
 import { heldBytesOf } from "./held-bytes.ts";
@@ -43,7 +43,7 @@ export class Admission {
     const { raw } = c.req;
     this.#limiters ??= this.#limitersFor(c.env);
     const limiters = this.#limiters;
-    const address = tenant === STRANGERS ? addressOf(raw) : undefined;
+    const address = tenant === ANONYMOUS ? addressOf(raw) : undefined;
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, address);
       // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond

@@ -17,7 +17,7 @@ export interface AppEnv {
     tenant?: string;
     /** The limits in that token. */
     limits?: Limits | undefined;
-    /** Only for a stranger: the answer, unless the log is public. See `authorizeReader`. */
+    /** Only for an anonymous reader: the answer, unless the log is public. See `authorizeReader`. */
     refusal?: Problem;
     /** Holds the request until its tenant's quota allows it. */
     admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;

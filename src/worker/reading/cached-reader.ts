@@ -9,7 +9,7 @@ import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { within } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { assertWithin } from "../../routing/refusal.ts";
-import { STRANGERS } from "../auth/strangers.ts";
+import { ANONYMOUS } from "../auth/anonymous.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { noRoom, workingSets } from "../http/payer.ts";
 import {
@@ -53,7 +53,7 @@ interface UnreadPage extends PageMetadata {
 /** Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the cache joins them. */
 const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
 
-/** The problems that would tell a stranger which names exist. */
+/** The problems that would tell an anonymous reader which names exist. */
 const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
 
 /** Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads the same way. */
@@ -91,13 +91,13 @@ export class CachedReader implements Pages {
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
-    // The index would tell a stranger how busy the other logs are.
-    return { page, index: this.#subject.tenant === STRANGERS ? 0 : index };
+    // The index would tell an anonymous reader how busy the other logs are.
+    return { page, index: this.#subject.tenant === ANONYMOUS ? 0 : index };
   }
 
   /** Throws as `page`, and `too-many-requests` once the request has used up its calls. An event stream then ends. */
   async follow(seq: number, waitMs: number): Promise<Page> {
-    const isAnonymous = this.#subject.tenant === STRANGERS;
+    const isAnonymous = this.#subject.tenant === ANONYMOUS;
     const isSpent = isAnonymous
       ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
       : this.#calls >= callsMax;
@@ -109,7 +109,7 @@ export class CachedReader implements Pages {
 
   close(): void {}
 
-  /** Throws the problems of a read. A stranger gets the refusal of its token for each log that is not public. */
+  /** Throws the problems of a read. An anonymous reader gets the refusal of its token for each log that is not public. */
   async #read(key: CacheKey): Promise<FoundPage> {
     const cache = cacheOf(this.#c);
     try {

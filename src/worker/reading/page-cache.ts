@@ -11,7 +11,7 @@ import type { Env } from "../../protocol/platform/env.ts";
 import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { type Api, firstShardFor, newest } from "../../routing/context.ts";
-import { STRANGERS } from "../auth/strangers.ts";
+import { ANONYMOUS } from "../auth/anonymous.ts";
 import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
 import { WorkingSet, workingSets } from "../http/payer.ts";
@@ -123,7 +123,7 @@ export async function readUncached(
 ): Promise<FoundPage & Pick<PageMetadata, "life">> {
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = key;
-  const onlyPublic = tenant === STRANGERS;
+  const onlyPublic = tenant === ANONYMOUS;
   const call = callOf(c, world, timeoutMs);
   const shard = await firstShardFor(api, call);
   const options = { ...key, ...newest, timeout_ms: timeoutMs, onlyPublic };

@@ -5,8 +5,8 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
 import { describeLog, newest } from "../../routing/context.ts";
+import { authorizeReader } from "../auth/anonymous.ts";
 import { credentialOfFollower } from "../auth/credential.ts";
-import { authorizeReader } from "../auth/strangers.ts";
 import { route } from "../http/api-route.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { paidBody } from "../http/payer.ts";
@@ -100,9 +100,9 @@ export const readStream = route({
     const request = { start, cursor, world, expiresAt };
     const direct = async () => new PageReader(c, await context(), params.path, pages, openBell);
     const cached = () => new CachedReader(c, api, params.path, pages, openBell);
-    const isStranger = c.get("refusal") !== undefined;
+    const isAnonymous = c.get("refusal") !== undefined;
     // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
-    const isCached = isStranger || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);
+    const isCached = isAnonymous || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);
     const reader = isCached ? cached() : await direct();
     if (live === "long-poll") {
       // The cache joins whole polls, so the first read does the waiting.
@@ -113,7 +113,7 @@ export const readStream = route({
     const first = await firstPage(reader, start);
     if (live === "sse") {
       // Events through the cache end after a few pages, so only a crowd gets them.
-      const isCrowd = isStranger || (first.isCrowded === true && cacheOf(c) !== null);
+      const isCrowd = isAnonymous || (first.isCrowded === true && cacheOf(c) !== null);
       return serverSentEvents(c, {
         ...request,
         first,
@@ -121,7 +121,7 @@ export const readStream = route({
       });
     }
     // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.
-    const isStale = isCached && !isStranger && !isFinal(start.from, first);
+    const isStale = isCached && !isAnonymous && !isFinal(start.from, first);
     const page = isStale ? await firstPage(await direct(), start) : first;
     return catchUp(c, page, start, nextCursor(null, world.now(), 0));
   },

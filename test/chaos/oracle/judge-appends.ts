@@ -13,7 +13,7 @@ export function judgeAppends(appends: readonly Append[], logs: FinalLogs): reado
   const places = new Map([...logs].map(([log, texts]) => [log, placesOf(texts)]));
   const ofBatches = appends.flatMap((append) => judgeBatch(append, places.get(append.log) ?? new Map()));
   const ofAnswers = appends.flatMap(judgeAnswers);
-  return [...ofBatches, ...ofAnswers, ...strangers(appends, logs), ...disorder(appends, places)];
+  return [...ofBatches, ...ofAnswers, ...phantoms(appends, logs), ...disorder(appends, places)];
 }
 
 function placesOf(texts: readonly string[]): Places {
@@ -75,7 +75,7 @@ function toldStarts(attempts: Append["attempts"]): readonly number[] {
   return attempts.flatMap((attempt) => (attempt.kind === "acknowledged" ? [attempt.start] : []));
 }
 
-function strangers(appends: readonly Append[], logs: FinalLogs): readonly string[] {
+function phantoms(appends: readonly Append[], logs: FinalLogs): readonly string[] {
   const known = new Set(appends.flatMap(({ log, records }) => records.map((record) => `${log} ${record}`)));
   return [...logs].flatMap(([log, texts]) =>
     texts.flatMap((text, seq) =>

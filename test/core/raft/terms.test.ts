@@ -135,13 +135,13 @@ describe("a stale request changes nothing", () => {
 });
 
 describe("a message of a node that is not a member is ignored: no state change, and no answer that could carry a term", () => {
-  const strangers = [
+  const nonMembers = [
     ["from a node that is not a member", everyMessage(9, 1, 99)],
     ["from itself", everyMessage(1, 1, 99)],
     ["for another node", everyMessage(2, 3, 99)],
   ] as const;
-  const cases = strangers.flatMap(([stranger, messages]) =>
-    messages.map((message) => [nameOf(message), stranger, message] as const),
+  const cases = nonMembers.flatMap(([nonMember, messages]) =>
+    messages.map((message) => [nameOf(message), nonMember, message] as const),
   );
 
   test.each(cases)("%s %s", (_, _who, message) => {

@@ -111,7 +111,7 @@ describe("a transfer is refused", () => {
 });
 
 describe("the word to campaign", () => {
-  test("of an older term, or from a stranger, starts no campaign", () => {
+  test("of an older term, or from a non-member, starts no campaign", () => {
     const { cluster } = led();
     const follower = cluster.node(2);
     const { lastIndex } = follower.state;

@@ -53,8 +53,8 @@ export function checkHistory(history: History, log: readonly number[]): string |
     const problem = place(append, log, positions, cover);
     if (problem !== null) return problem;
   }
-  const stranger = cover.indexOf(null);
-  if (stranger !== -1) return `R5: record ${log[stranger]} at ${stranger} was never appended`;
+  const phantom = cover.indexOf(null);
+  if (phantom !== -1) return `R5: record ${log[phantom]} at ${phantom} was never appended`;
   for (const observation of history.observations) {
     const problem = observe(observation, log, cover);
     if (problem !== null) return problem;

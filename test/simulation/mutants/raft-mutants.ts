@@ -291,13 +291,13 @@ export const raftMutants: readonly Mutant[] = [
     fault: "return isDone || silentMs < options.electionTimeoutMs;",
   },
   {
-    name: "a stranger is heard",
+    name: "a non-member is heard",
     file: "src/core/raft/receive.ts",
     original: "return index > configurationIndex || (isLeaving && index === configurationIndex);",
     fault: "return true;",
   },
   {
-    name: "a stranger's answers are heard",
+    name: "a non-member's answers are heard",
     file: "src/core/raft/receive.ts",
     original:
       'if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);',

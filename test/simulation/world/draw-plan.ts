@@ -31,7 +31,7 @@ export function drawPlan(seed: number): Plan {
     nemesis: {
       ...drawNemesis(random, electionTimeoutMs, every),
       ...sleepUndisturbed,
-      strangerEveryMs: 0,
+      nonMemberEveryMs: 0,
       splitLivesEveryMs: 0,
     },
     clients: { ...drawClients(random, electionTimeoutMs), ...drawnLater },
@@ -39,7 +39,7 @@ export function drawPlan(seed: number): Plan {
     archive: noArchive,
   };
   const whole = withForks(random.chance(0.6) ? withSleep(plan, random) : plan, random);
-  const peopled = withCrowd(withLeases(withStranger(whole, every(2)), random), random);
+  const peopled = withCrowd(withLeases(withNonMember(whole, every(2)), random), random);
   const timed = withExactClocks(withArchive(withSmallDisks(peopled, random), random), random);
   return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitLivesEveryMs: every(4) } }, seed);
 }
@@ -99,8 +99,8 @@ function withForks(plan: Plan, random: Random): Plan {
 }
 
 /** Drawn after all the others, for the same reason. */
-function withStranger(plan: Plan, strangerEveryMs: number): Plan {
-  return { ...plan, nemesis: { ...plan.nemesis, strangerEveryMs } };
+function withNonMember(plan: Plan, nonMemberEveryMs: number): Plan {
+  return { ...plan, nemesis: { ...plan.nemesis, nonMemberEveryMs } };
 }
 
 /** Drawn after all the others, for the same reason. */
@@ -267,7 +267,7 @@ function drawNemesis(
   random: Random,
   timeoutMs: number,
   every: (timeouts: number) => number,
-): Omit<NemesisPlan, keyof typeof sleepUndisturbed | "strangerEveryMs" | "splitLivesEveryMs"> {
+): Omit<NemesisPlan, keyof typeof sleepUndisturbed | "nonMemberEveryMs" | "splitLivesEveryMs"> {
   const targeted = (max: number): number => (random.chance(on) ? random.float() * max : 0);
   return {
     crashEveryMs: every(6),

@@ -2,7 +2,7 @@ import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
-import { interfere } from "./stranger.ts";
+import { interfere } from "./non-member.ts";
 import type { World } from "./world.ts";
 
 /** Breaks things at random moments. */
@@ -35,7 +35,7 @@ export class Nemesis {
     this.#repeat(clock.jumpEveryMs, "clock jump", () =>
       this.#anyone().clock.jump((2 * this.#world.random.float() - 1) * clock.jumpMsMax),
     );
-    this.#repeat(nemesis.strangerEveryMs, "a stranger's message", () =>
+    this.#repeat(nemesis.nonMemberEveryMs, "a non-member's message", () =>
       interfere(this.#anyone(), this.#world.random),
     );
     const isAlone = this.#machines.length === 1 && this.#world.plan.clients.changers === 0;

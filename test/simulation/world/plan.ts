@@ -95,7 +95,7 @@ export interface NemesisPlan {
   /** The same, but the old life still reads its storage, and keeps its term with one other node. */
   readonly splitLivesEveryMs: number;
   /** A node that never was a member sends a message. */
-  readonly strangerEveryMs: number;
+  readonly nonMemberEveryMs: number;
   readonly healAfterMsMax: number;
   readonly crashVoter: number;
   readonly cutNewLeader: number;

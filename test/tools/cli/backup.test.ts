@@ -175,9 +175,9 @@ describe("a backup", () => {
         code: 1,
         stderr: expect.stringMatching(/can't be used\. .* ends at the index \d+/),
       });
-    const stranger = await another();
+    const foreign = await another();
     expect(
-      await program.run("backup", path("thursday"), "--since", path("monday"), ...stranger.at),
+      await program.run("backup", path("thursday"), "--since", path("monday"), ...foreign.at),
     ).toMatchObject({ code: 1, stderr: expect.stringContaining("of another cluster") });
     expect(existsSync(path("thursday.partial"))).toBe(false);
   });

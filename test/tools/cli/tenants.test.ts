@@ -147,10 +147,10 @@ test("a log that has only a snapshot left is not made public without a yes", asy
   expect(await log.describe()).toMatchObject({ public: false });
 });
 
-test("strangers follow a public log through the cache, and its nodes serve them as one", async () => {
+test("anonymous readers follow a public log through the cache, and its nodes serve them as one", async () => {
   expect(await run("logs", "create", "news", "--public")).toContain("everybody can read");
   const [followers, polls] = [50, new Set<string>()];
-  const stranger = new Timberline({
+  const anonymous = new Timberline({
     url: cluster.url,
     fetch: (url, init) => {
       polls.add(new URL(url).search);
@@ -160,11 +160,11 @@ test("strangers follow a public log through the cache, and its nodes serve them 
   const news = admin.log("news");
   await news.append({ data: "first" });
   const tails = Array.from({ length: followers }, () =>
-    stranger.log("news").tail({ from: 0 })[Symbol.asyncIterator](),
+    anonymous.log("news").tail({ from: 0 })[Symbol.asyncIterator](),
   );
   const next = () => Promise.all(tails.map(async (tail) => (await tail.next()).value?.data));
   expect(new Set(await next())).toEqual(new Set(["first"]));
-  const command = new Program(join(cluster.directory, "stranger"), { TIMBERLINE_URL: cluster.url });
+  const command = new Program(join(cluster.directory, "anonymous"), { TIMBERLINE_URL: cluster.url });
   const following = command.start("tail", "-f", "news");
   await following.until("stdout", /first/);
   const workMs = async (): Promise<number> => {

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import type { World } from "../../../src/routing/world.ts";
-import { STRANGERS } from "../../../src/worker/auth/strangers.ts";
+import { ANONYMOUS } from "../../../src/worker/auth/anonymous.ts";
 import { Admission } from "../../../src/worker/http/admission.ts";
 import type { AppEnv } from "../../../src/worker/http/app-env.ts";
 import { Harness, problem, withLog } from "../api/harness.ts";
@@ -111,7 +111,7 @@ describe("an anonymous reader", () => {
     const { admit } = new Admission(api);
     const crowd = Array.from({ length: 1_000 }, () => {
       const request = new Request("http://log.test", { headers: from("192.0.2.1") });
-      return admit(new Context<AppEnv>(request, { env: {} as Env }), STRANGERS);
+      return admit(new Context<AppEnv>(request, { env: {} as Env }), ANONYMOUS);
     });
     waits.resolve();
     const served = (await Promise.allSettled(crowd)).filter(({ status }) => status === "fulfilled");

@@ -268,7 +268,7 @@ test("a token in the query gets into no key of the cache, and no cache may keep 
 
 describe.each([
   ["a token", admin],
-  ["a stranger", {}],
+  ["an anonymous reader", {}],
 ])("a cached read from the snapshot, by %s,", (_, token) => {
   const eventsAfter = async (id: string) =>
     namesOfEvents((await cached("from=snapshot", "a", { ...token, ...events, "Last-Event-ID": id })).text);
@@ -486,7 +486,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     expect((await get("logs/a/records?from=0&limit=1")).status).toBe(401);
   });
 
-  test("tells a stranger nothing about other logs, and lets it renew none", async () => {
+  test("tells an anonymous reader nothing about other logs, and lets it renew none", async () => {
     await put("secret", { ttl_s: 100 });
     await append("secret", "0", "1");
     await post("logs/secret/trim", { before: 1 });
@@ -549,7 +549,7 @@ test("only a token that may read a log can make it public, and only if the opera
   expect(api.nodes.asked).toEqual([]);
 });
 
-test("strangers have one tenant's quota of the Worker, whatever names they try", async () => {
+test("anonymous readers have one tenant's quota of the Worker, whatever names they try", async () => {
   const answers = await Promise.all(Array.from({ length: 700 }, (_, at) => get(`logs/guess-${at}/records`)));
   expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([401]));
   expect(api.slept.length).toBeGreaterThan(0);

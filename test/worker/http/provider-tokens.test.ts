@@ -118,12 +118,12 @@ describe("a provider's token", () => {
     const rsa = signers.get("RS256")?.jwk ?? {};
     const pem = await exportSPKI((await importJWK(rsa, "RS256")) as CryptoKey);
     const none = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${(await signer.token(ours)).split(".")[1]}.`;
-    const stranger = await Signer.make("ES256", "another");
+    const foreign = await Signer.make("ES256", "another");
     for (const vars of [{}, { JWT_SECRET: "a-secret" }]) {
       for (const secret of [pem, JSON.stringify(rsa), String(rsa.n)])
         for (const kid of ["RS256", undefined])
           expect(await ask(await bySecret(secret, ours, kid), vars)).toMatchObject(refused);
-      for (const token of [none, await stranger.token(ours)])
+      for (const token of [none, await foreign.token(ours)])
         expect(await ask(token, vars)).toMatchObject(refused);
     }
   });

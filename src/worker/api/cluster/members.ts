@@ -174,8 +174,8 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
       return new Problem("stale-configuration", detail, { members: { configuration } });
     }
     case "no-such-member": {
-      const stranger = asked.remove.find((id) => !isMember(refused.configuration, id)) ?? 0;
-      return nodeNotFound(shard.name, stranger);
+      const nonMember = asked.remove.find((id) => !isMember(refused.configuration, id)) ?? 0;
+      return nodeNotFound(shard.name, nonMember);
     }
     case "no-quorum":
       return new Problem(

@@ -25,9 +25,9 @@ import {
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
+import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
-import { hasPublicLogs } from "../../auth/strangers.ts";
 import { json, noLog, noWrite, type Route, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import { cursorOf, listQuery } from "../../http/request-parts.ts";

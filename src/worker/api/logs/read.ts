@@ -12,8 +12,8 @@ import {
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
+import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
-import { authorizeReader } from "../../auth/strangers.ts";
 import { negotiate, prefersEvents } from "../../http/accept.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
@@ -136,7 +136,7 @@ export const readRecords = route({
   },
 });
 
-/** The consistency of a read. What the cache can't serve is linearizable. A stranger gets its refusal for such a read. */
+/** The consistency of a read. What the cache can't serve is linearizable. An anonymous reader gets its refusal for such a read. */
 function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }: ReadQuery) {
   const refusal = c.get("refusal");
   const chosen = consistency ?? (refusal === undefined ? "linearizable" : "cached");

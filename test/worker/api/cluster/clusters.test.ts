@@ -377,7 +377,7 @@ describe("leadership", () => {
     expect(await move('{"node":"2","x":1}')).toMatchObject(problem(400, "invalid-body", { errors }));
   });
 
-  test("goes to no stranger", async () => {
+  test("goes to no non-member", async () => {
     await api.bootstrap();
     expect(await move('{"node":4}')).toMatchObject(problem(404, "node-not-found"));
   });

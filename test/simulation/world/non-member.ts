@@ -7,7 +7,7 @@ import type { Machine } from "./machine.ts";
 import type { Random } from "./random.ts";
 
 /** Greater than the number of any member. */
-const stranger: NodeId = 15;
+const nonMember: NodeId = 15;
 
 /** A node that never was a member sends a message to a member: nothing changes, and it gets no answer. */
 export function interfere(machine: Machine, random: Random): void {
@@ -16,16 +16,16 @@ export function interfere(machine: Machine, random: Random): void {
   const before = essence(machine, status);
   const { sleepMark } = machine.storage.written;
   const message = drawMessage(random, status);
-  const said = (): string => `a stranger's ${message.type} of term ${message.term} to node ${machine.id}`;
+  const said = (): string => `a non-member's ${message.type} of term ${message.term} to node ${machine.id}`;
   machine.receive([message], (answers) =>
-    require(answers.length === 0, "deafness to strangers", () => `${said()} was answered`),
+    require(answers.length === 0, "deafness to non-members", () => `${said()} was answered`),
   );
   // Any step may compact, and meet a disk fault.
   if (machine.status === null) return;
   const after = essence(machine, machine.status);
   const sleepsOn = sleepMark === null || machine.storage.written.sleepMark === sleepMark;
-  require(sleepsOn, "deafness to strangers", () => `${said()} woke it`);
-  require(after === before, "deafness to strangers", () => `${said()} changed ${before} to ${after}`);
+  require(sleepsOn, "deafness to non-members", () => `${said()} woke it`);
+  require(after === before, "deafness to non-members", () => `${said()} changed ${before} to ${after}`);
 }
 
 function essence({ storage }: Machine, status: Status): string {
@@ -40,7 +40,7 @@ function essence({ storage }: Machine, status: Status): string {
 
 /** It has no configuration to show. All else is what would persuade a node most. */
 function drawMessage(random: Random, { identity, currentTerm, commitIndex, lastIndex }: Status): Message {
-  const envelope = { from: stranger, to: identity.id, term: currentTerm + random.pick([0, 1, 7]) };
+  const envelope = { from: nonMember, to: identity.id, term: currentTerm + random.pick([0, 1, 7]) };
   const question = { ...envelope, configurationIndex: toIndex(0) };
   const last = { lastIndex: toIndex(lastIndex + 9), lastTerm: envelope.term };
   const prev = { prevIndex: toIndex(commitIndex), prevTerm: 0, commitIndex: toIndex(lastIndex) };

@@ -6,15 +6,15 @@ import type { AppEnv } from "../http/app-env.ts";
 import { authorize } from "./auth.ts";
 import { type Credential, isUpgrade } from "./credential.ts";
 
-/** The tenant of all strangers: readers who may read only public logs. No log's name begins like this. */
-export const STRANGERS = "(public)";
+/** The tenant of all anonymous readers, who may read only public logs. No log's name begins like this. */
+export const ANONYMOUS = "(public)";
 
-const strangers: Grant = { actions: [], prefix: STRANGERS, expiresAt: null };
+const anonymous: Grant = { actions: [], prefix: ANONYMOUS, expiresAt: null };
 
 export const hasPublicLogs = (env: Env): boolean => env.PUBLIC_LOGS === "on";
 
 /**
- * As `authorize` for the action `read`, but a caller who may not read the log goes on as a stranger. The variable `refusal` then
+ * As `authorize` for the action `read`, but a caller who may not read the log goes on as an anonymous reader. The variable `refusal` then
  * has the problem that the caller gets unless the log is public. A token that is invalid is refused at once, so that its client
  * fetches a new one. So is a WebSocket: a node would have to serve it, also after the log stops being public.
  */
@@ -29,10 +29,10 @@ export async function authorizeReader(
     if (!(error instanceof Problem) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
     const isUnknown = error.kind === "unauthorized" && credential === null;
     if (!isUnknown && error.kind !== "forbidden") throw error;
-    if (c.get("tenant") === undefined) await c.get("admit")?.(c, STRANGERS);
-    c.set("tenant", STRANGERS);
+    if (c.get("tenant") === undefined) await c.get("admit")?.(c, ANONYMOUS);
+    c.set("tenant", ANONYMOUS);
     c.set("refusal", error);
-    return strangers;
+    return anonymous;
   }
 }
 
