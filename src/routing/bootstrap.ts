@@ -7,8 +7,8 @@ import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
-import { inIdentity, type Shard, shardsOf, witnessOf } from "./shard.ts";
-import { membersFound, type Survey, statusOf, survey, tryWitness } from "./survey.ts";
+import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";
+import { membersFound, type Survey, statusOf, survey, tryBootstrapRecord } from "./survey.ts";
 import type { Nodes } from "./world.ts";
 
 /**
@@ -54,7 +54,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<nu
   if (isOther) throw begunOtherwise(shard);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
-  if (empty.length > 0 && (hasStarted || (await nodes.witness(witnessOf(shard), null)) !== null)) {
+  if (empty.length > 0 && (hasStarted || (await nodes.bootstrapRecord(recordAddressOf(shard), null)))) {
     // The others may still wait for their start, and they can serve without the lost ones.
     await Promise.all(
       present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
@@ -68,7 +68,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<nu
   const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
-  await nodes.witness(witnessOf(shard), { shards, lastId: shard.members.length });
+  await nodes.bootstrapRecord(recordAddressOf(shard), { shards, lastId: shard.members.length });
   await Promise.all(shard.members.map((member) => startPrepared(nodes, member)));
   return shards;
 }
@@ -114,7 +114,7 @@ const signTimeoutMs = 1_000;
  * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
  * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
  * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a shard that was split off too.
- * The witness learns the numbers of all nodes, with those that are being `added`.
+ * The bootstrap record gets the numbers of all nodes, with those that are being `added`.
  */
 export async function leaveSigns(
   nodes: Nodes,
@@ -134,7 +134,7 @@ export async function leaveSigns(
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
     ...former.map(sign),
-    tryWitness(nodes, shard, { shards, lastId }, signTimeoutMs),
+    tryBootstrapRecord(nodes, shard, { shards, lastId }, signTimeoutMs),
   ]);
 }
 

@@ -1,8 +1,8 @@
 import type { Env } from "../protocol/platform/env.ts";
 import {
   abortNode,
+  askBootstrapRecord,
   askNode,
-  askWitness,
   linkTo,
   nodeStatus,
   openSocket,
@@ -36,7 +36,7 @@ export function objectNodes(env: NodesEnv): Nodes {
       return prepareNode(namespace, address, identity);
     },
     start: (address) => startNode(namespace, address),
-    witness: (address, news) => askWitness(namespace, address, news),
+    bootstrapRecord: (address, news) => askBootstrapRecord(namespace, address, news),
     socket: (address, opening, timeoutMs, slow) =>
       openSocket(namespace, address, opening, timeoutMs, noticing(slow)),
     abort: (address, erase) => abortNode(namespace, address, erase),

@@ -69,7 +69,7 @@ export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress):
  */
 export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
   if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
-  // The witness of a cluster without a jurisdiction knows of it even if its first nodes are empty.
+  // The bootstrap record of a cluster without a jurisdiction shows that it exists, even if its first nodes are empty.
   await ask(env, { ...node, id: 0 }, false);
   // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
   for (const marks of [false, true]) for (const id of markers) await ask(env, { ...node, id }, marks);

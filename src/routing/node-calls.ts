@@ -25,7 +25,7 @@ import {
   type Survey,
   search,
   survey,
-  tryWitness,
+  tryBootstrapRecord,
 } from "./survey.ts";
 import { LeaderHints, type Roster, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
@@ -165,7 +165,7 @@ export class NodeCalls {
 
   /**
    * Asks the members of a shard for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
-   * also asks the first nodes and those that the witness knows. If one is empty then, it searches the shard.
+   * also asks the first nodes and those that the bootstrap record names. If one is empty then, it searches the shard.
    */
   async survey(
     call: Call,
@@ -184,8 +184,8 @@ export class NodeCalls {
     const others: Others = async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
       if (isLed(found)) return;
-      const witnessed = await tryWitness(call.nodes, shard, null, (until - this.world.now()) / 2);
-      await ask([...shard.members, ...nodesSeenBy(witnessed, shard)], until - this.world.now());
+      const record = await tryBootstrapRecord(call.nodes, shard, null, (until - this.world.now()) / 2);
+      await ask([...shard.members, ...nodesSeenBy(record, shard)], until - this.world.now());
     };
     const seen = await survey(call.nodes, members, timeoutMs, learn, others, call.graceMs);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;

@@ -4,7 +4,7 @@ import { eraseDispatcher } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { dispatchersOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
-import { NODES_MAX, type Shard, shardOf, witnessOf } from "./shard.ts";
+import { NODES_MAX, recordAddressOf, type Shard, shardOf } from "./shard.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
@@ -71,15 +71,15 @@ class Eraser {
   async #eraseShard(slot: number): Promise<void> {
     const { env, nodes } = this.#call;
     const shard = shardOf(shardNameAt(this.#cluster.name, slot), this.#cluster.regions);
-    const recordAddress = witnessOf(shard);
+    const recordAddress = recordAddressOf(shard);
     const erase = (addresses: readonly NodeAddress[]) =>
       Promise.all(addresses.map((address) => eraseNode(nodesOf(env), address)));
-    const record = await nodes.witness(recordAddress, null);
+    const record = await nodes.bootstrapRecord(recordAddress, null);
     for (;;) {
       const { found, lastId, plannedSlots } = await this.#find(shard, record?.lastId ?? 0);
       if (lastId === 0) return;
       // A later purge must look this far too, although the nodes that lead there may be gone by then.
-      if (lastId > NODES_MAX) await nodes.witness(recordAddress, { shards: 1, lastId });
+      if (lastId > NODES_MAX) await nodes.bootstrapRecord(recordAddress, { shards: 1, lastId });
       await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
       // A node whose identity is damaged looks empty, so no number is left out.
       await erase(addressesIn(shard, 0, lastId));

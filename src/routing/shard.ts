@@ -44,8 +44,8 @@ export function splitOff({ name, shards }: Shard, { at, regions }: Cut): Shard {
   return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
-/** The address of a shard's witness (decision 3). All first nodes may be in one region, and lose their storage with it. */
-export function witnessOf({ name, regions: [first = ""] }: Shard): NodeAddress {
+/** The address of a shard's bootstrap record (decision 3). All first nodes may be in one region, and lose their storage with it. */
+export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAddress {
   return { shard: name, id: 0, region: neighbourOf(first) };
 }
 

@@ -129,7 +129,7 @@ export class Shards {
         // The shard that refused has named its splits. A new isolate also learns so how many shards there are.
         if (isProblem(error, "moved")) continue;
         if (this.holder(cluster, name).shard.name === shard.name) throw error;
-        // The witness of a lost first shard has told how many shards there are.
+        // The bootstrap record of a lost first shard has told how many shards there are.
         if (isShardLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
         // The shard that has the log now has all that is left of it, so it can tell a duplicate.

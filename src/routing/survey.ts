@@ -1,12 +1,12 @@
 import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
 import type { AccountLimit } from "../protocol/transport/account-limit.ts";
-import type { Witnessed } from "../protocol/transport/calls.ts";
+import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { NODES_MAX, type Shard, witnessOf } from "./shard.ts";
+import { NODES_MAX, recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
 /** A node's status, or why there is none. `absent`: the node belongs to no shard. */
@@ -163,14 +163,14 @@ export async function statusOf(
   }
 }
 
-/** What a shard's witness remembers after it has stored `news`, if it answers within `timeoutMs`. */
-export function tryWitness(
+/** A shard's bootstrap record after it has stored `news`, if it answers within `timeoutMs`. */
+export function tryBootstrapRecord(
   nodes: Nodes,
   shard: Shard,
-  news: Witnessed | null,
+  news: BootstrapRecord | null,
   timeoutMs: number,
-): Promise<Witnessed | null | "unreachable"> {
-  return orElse(timeoutMs, nodes.witness(witnessOf(shard), news), "unreachable");
+): Promise<BootstrapRecord | null | "unreachable"> {
+  return orElse(timeoutMs, nodes.bootstrapRecord(recordAddressOf(shard), news), "unreachable");
 }
 
 /** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */
@@ -183,12 +183,12 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
   }
 }
 
-/** All nodes that a shard ever had, as far as its witness knows. They are placed already, so they need no region. */
+/** All nodes that a shard ever had, according to its bootstrap record. They are placed already, so they need no region. */
 export function nodesSeenBy(
-  witnessed: Witnessed | null | "unreachable",
+  record: BootstrapRecord | null | "unreachable",
   { name }: Shard,
 ): readonly NodeAddress[] {
-  const length = witnessed === "unreachable" ? 0 : (witnessed?.lastId ?? 0);
+  const length = record === "unreachable" ? 0 : (record?.lastId ?? 0);
   return Array.from({ length }, (_, at) => ({ shard: name, id: at + 1, region: "" }));
 }
 
@@ -200,7 +200,7 @@ const silentMax = 3;
 
 /**
  * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
- * it asks the first nodes, and all that the witness names. If they are empty, the witness may have missed a change, so it tries the next
+ * it asks the first nodes, and all that the bootstrap record names. If they are empty, the bootstrap record may have missed a change, so it tries the next
  * numbers. That goes one by one, because a call would place a later member in the wrong region. `heard` gets each status at once.
  *
  * It also returns how many shards the cluster had at its bootstrap. That is null if the shard may be new.
@@ -211,18 +211,18 @@ export async function search(
   known: readonly NodeAddress[],
   heard: (status: Status) => void,
 ): Promise<{ readonly seen: Survey; readonly shards: number | null }> {
-  const asking = tryWitness(nodes, shard, null, searchStepMs);
-  const later = asking.then((witnessed) => nodesSeenBy(witnessed, shard));
+  const asking = tryBootstrapRecord(nodes, shard, null, searchStepMs);
+  const later = asking.then((record) => nodesSeenBy(record, shard));
   const others: Others = async (ask) => ask(await later, searchStepMs);
   let seen = await survey(nodes, [...known, ...shard.members], searchStepMs, heard, others);
-  const [witnessed, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
-  // Only answers after that of the witness show a loss, because another caller may be setting the nodes up.
-  if (witnessed !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
+  const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
+  // Only answers after that of the bootstrap record show a loss, because another caller may be setting the nodes up.
+  if (record !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
   // Only the shards of the bootstrap get requests before they are set up.
   const mayBeNew = !shard.isSplitOff;
-  if (mayBeNew && witnessed === null && isEmpty(seen))
+  if (mayBeNew && record === null && isEmpty(seen))
     return { seen: { ...seen, emptiness: "new" }, shards: null };
-  const isKnown = witnessed !== null && witnessed !== "unreachable";
+  const isKnown = record !== null && record !== "unreachable";
   if (mayBeNew && !isKnown) return { seen, shards: null };
   let silent = 0;
   const last = Math.max(...seen.found.keys());
@@ -234,6 +234,6 @@ export async function search(
     asked.push(next);
     seen = await survey(nodes, asked, searchStepMs, heard);
   }
-  const { shards } = isKnown ? witnessed : shard;
+  const { shards } = isKnown ? record : shard;
   return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, shards };
 }

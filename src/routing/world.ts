@@ -2,7 +2,7 @@ import type { Identity } from "../core/raft/configuration.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
-import type { Witnessed } from "../protocol/transport/calls.ts";
+import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { Carried, NodeAddress, Reply, Request } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { SlowCall } from "../protocol/transport/time.ts";
@@ -59,8 +59,8 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** What a witness remembers, after it has stored `news`. Null: nothing. */
-  witness(address: NodeAddress, news: Witnessed | null): Promise<Witnessed | null>;
+  /** A bootstrap record, after it has stored `news`. Null: nothing. */
+  bootstrapRecord(address: NodeAddress, news: BootstrapRecord | null): Promise<BootstrapRecord | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */

@@ -105,7 +105,7 @@ describe("npm start", () => {
     const objects = join(data, "do", "timberline-TimberlineNode");
     const databases = globSync(join(objects, `${"?".repeat(64)}.sqlite`)).filter((path) => {
       using database = new DatabaseSync(path);
-      // The witness is an object too, but has no entries.
+      // The bootstrap record is an object too, but has no entries.
       return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'entries'").get() !== undefined;
     });
     expect(databases).toHaveLength(3);

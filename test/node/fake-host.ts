@@ -26,7 +26,7 @@ export class FakeHost implements Host {
   /** What the dispatcher was told. A test decides whether it was heard. */
   readonly told: { readonly names: readonly string[] | null; readonly heard: (isHeard: boolean) => void }[] =
     [];
-  /** The nodes that the witness was told of. */
+  /** The nodes that were added to the bootstrap record. */
   readonly recordedIds: NodeId[] = [];
   /** What waits for the disk. */
   readonly syncs: (() => void)[] = [];

@@ -101,9 +101,11 @@ test("any other cause is in the status, and in the log once a minute for each no
   expect(vi.mocked(console.warn).mock.calls.flat()).toEqual(lines);
   vi.advanceTimersByTime(60_000);
   await api.read("a");
-  // By now a request has also asked the witness.
-  const witness = "node main/0 did not answer: Subrequest depth limit exceeded.";
-  expect(vi.mocked(console.warn).mock.calls.flat().sort()).toEqual([witness, ...lines, ...lines].sort());
+  // By now a request has also read the bootstrap record.
+  const bootstrapRecord = "node main/0 did not answer: Subrequest depth limit exceeded.";
+  expect(vi.mocked(console.warn).mock.calls.flat().sort()).toEqual(
+    [bootstrapRecord, ...lines, ...lines].sort(),
+  );
   const { json } = await api.send("GET", "/v1/cluster");
   expect(json.members).toMatchObject(lines.map((error) => ({ error })));
   expect(json).not.toHaveProperty("account_limit");

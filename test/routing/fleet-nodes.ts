@@ -3,7 +3,7 @@ import { slotOf } from "../../src/core/log/slot.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import { type AnswerOf, answerTo } from "../../src/protocol/transport/answers.ts";
-import type { Witnessed } from "../../src/protocol/transport/calls.ts";
+import type { BootstrapRecord } from "../../src/protocol/transport/calls.ts";
 import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
@@ -21,14 +21,14 @@ interface Event {
 }
 
 /** The nodes of a `Fleet`, as a Worker reaches them. They split as the deployed ones do. */
-export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "start" | "witness"> {
+export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "start" | "bootstrapRecord"> {
   readonly fleet: Fleet;
   /** Nodes ("main/2") that nothing reaches. */
   readonly down = new Set<string>();
   /** Shards whose nodes tell the Worker that they have no leader. */
   readonly leaderless = new Set<string>();
-  /** What the witness of each shard has. A fleet begins with `main` set up. */
-  readonly witnessed = new Map<string, Witnessed>([["main", { shards: 1, lastId: 3 }]]);
+  /** The bootstrap record of each shard. A fleet begins with `main` set up. */
+  readonly bootstrapRecords = new Map<string, BootstrapRecord>([["main", { shards: 1, lastId: 3 }]]);
   readonly asked: Request[] = [];
   readonly events: Event[] = [];
   readonly world: World = {
@@ -74,11 +74,14 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     return this.#reach(to).start();
   }
 
-  async witness({ shard }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
+  async bootstrapRecord(
+    { shard }: NodeAddress,
+    news: BootstrapRecord | null,
+  ): Promise<BootstrapRecord | null> {
     if (this.down.has(`${shard}/0`)) throw new TransportError("down");
-    if (news !== null && news.lastId > (this.witnessed.get(shard)?.lastId ?? 0))
-      this.witnessed.set(shard, news);
-    return this.witnessed.get(shard) ?? null;
+    if (news !== null && news.lastId > (this.bootstrapRecords.get(shard)?.lastId ?? 0))
+      this.bootstrapRecords.set(shard, news);
+    return this.bootstrapRecords.get(shard) ?? null;
   }
 
   /** Splits a shard, and waits until the step `split` is in the log of its leader. */

@@ -163,20 +163,20 @@ test("a local read waits for no survey while a member answers", async () => {
   expect(status).not.toHaveBeenCalled();
 });
 
-test("while all members are silent, requests ask the witness once in five seconds", async () => {
+test("while all members are silent, requests read the bootstrap record once in five seconds", async () => {
   for (const id of [1, 2, 3]) nodes.down.add(`main/${id}`);
-  const witness = vi.spyOn(nodes, "witness");
+  const bootstrapRecord = vi.spyOn(nodes, "bootstrapRecord");
   const until = nodes.world.now() + 12_000;
   for (; nodes.world.now() < until; nodes.fleet.pass(100))
     await api.append(low, '{"records":[{"data":"b"}]}', {}, "?timeout_ms=100");
-  expect(witness).toHaveBeenCalledTimes(2);
+  expect(bootstrapRecord).toHaveBeenCalledTimes(2);
 });
 
-test("nodes that only the witness knows get no more than the rest of a survey's time", async () => {
+test("nodes that only the bootstrap record names get no more than the rest of a survey's time", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { router } = createApi({ ...nodes.world, now: Date.now });
-  nodes.witnessed.set("main", { shards: 1, lastId: 4 });
+  nodes.bootstrapRecords.set("main", { shards: 1, lastId: 4 });
   vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
   const call = { nodes: nodes as unknown as Nodes } as Call;
   const ended = vi.fn();

@@ -67,9 +67,9 @@ describe.each([
     await expectFound([4, 5, 6]);
   });
 
-  test("a new Worker finds it although its witness has missed the changes", async () => {
+  test("a new Worker finds it although its bootstrap record has missed the changes", async () => {
     wipe(shard);
-    nodes.witnessed.set(shard, { shards: 1, lastId: 3 });
+    nodes.bootstrapRecords.set(shard, { shards: 1, lastId: 3 });
     await expectFound([4, 5, 6]);
   });
 
@@ -112,14 +112,14 @@ describe.each([
     nodes.down.clear();
   });
 
-  test("a new Worker finds the members through the witness", async () => {
+  test("a new Worker finds the members through the bootstrap record", async () => {
     expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
   });
 
   test("a new Worker finds them although a former node hangs for longer than its request", async () => {
     const status = nodes.status.bind(nodes);
     nodes.status = (to) => (to.shard === shard && to.id === 7 ? new Promise(() => {}) : status(to));
-    nodes.witnessed.set(shard, { shards: 1, lastId: 7 });
+    nodes.bootstrapRecords.set(shard, { shards: 1, lastId: 7 });
     const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
     expect(answer.status).toBe(200);
   });

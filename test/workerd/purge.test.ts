@@ -3,7 +3,13 @@ import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import { abortNode, askWitness, nodeStatus, paths, prepareNode } from "../../src/protocol/transport/calls.ts";
+import {
+  abortNode,
+  askBootstrapRecord,
+  nodeStatus,
+  paths,
+  prepareNode,
+} from "../../src/protocol/transport/calls.ts";
 import worker from "../../src/worker.ts";
 import { TestCluster } from "./cluster.ts";
 
@@ -72,7 +78,7 @@ it("goes on after a failure, with nodes that only erased ones have led to", asyn
   expect(await purge("far", { NODES: losing("far/21") })).toMatchObject(incomplete);
   expect(await purge("far")).toMatchObject({ shards: ["0"] });
   expect(await nodeStatus(env.NODES, address("far", 21))).toBeNull();
-  expect(await askWitness(env.NODES, address("far", 0), null)).toBeNull();
+  expect(await askBootstrapRecord(env.NODES, address("far", 0), null)).toBeNull();
 });
 
 it("keeps the nodes that name a shard with an unusual name until that shard is erased", async () => {

@@ -6,7 +6,13 @@ import { softInvariants } from "../../core/soft-invariant.ts";
 import { Alarm } from "../../protocol/platform/alarm.ts";
 import { type NodeVars, optionsFrom } from "../../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../../protocol/transport/account-limit.ts";
-import { bodyInHeaders, inHeaders, pathOf, paths, type Witnessed } from "../../protocol/transport/calls.ts";
+import {
+  type BootstrapRecord,
+  bodyInHeaders,
+  inHeaders,
+  pathOf,
+  paths,
+} from "../../protocol/transport/calls.ts";
 import { decodeMessages, encodeMessages } from "../../protocol/transport/message-codec.ts";
 import { decodeCall, encodeReply } from "../../protocol/transport/request-codec.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
@@ -41,8 +47,8 @@ const stoppedByLimit = new Set<string>();
 /** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 28. */
 const JURISDICTION = "jurisdiction";
 
-/** The key of the only value in the witness of a shard: see decision 3. */
-const WITNESSED = "witnessed";
+/** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
+const BOOTSTRAP_RECORD = "bootstrap-record";
 
 export interface NodeEnv extends NodeVars {
   readonly NODES: DurableObjectNamespace;
@@ -180,8 +186,10 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
         return this.#prepare(await request.json<Identity>());
       case paths.start:
         return Response.json(this.#run(() => this.#node.start()));
-      case paths.witness:
-        return Response.json(this.#witness((await request.json<{ news: Witnessed | null }>()).news));
+      case paths.bootstrapRecord:
+        return Response.json(
+          this.#bootstrapRecord((await request.json<{ news: BootstrapRecord | null }>()).news),
+        );
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
       case paths.socket:
@@ -271,18 +279,18 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
 
-  /** See `askWitness`. */
-  #witness(news: Witnessed | null): Witnessed | null {
+  /** See `askBootstrapRecord`. */
+  #bootstrapRecord(news: BootstrapRecord | null): BootstrapRecord | null {
     const { kv } = this.ctx.storage;
-    const known = kv.get<Witnessed>(WITNESSED) ?? null;
+    const known = kv.get<BootstrapRecord>(BOOTSTRAP_RECORD) ?? null;
     if (news === null || news.lastId <= (known?.lastId ?? 0)) return known;
-    kv.put(WITNESSED, news);
+    kv.put(BOOTSTRAP_RECORD, news);
     return news;
   }
 
   /** See `jurisdictionAt`. The first mark stays. */
   #jurisdiction(mark: string | null): string | null {
-    if (this.#node.identity !== null || this.#witness(null) !== null) return "";
+    if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
     const { kv } = this.ctx.storage;
     const known = kv.get<string>(JURISDICTION);
     if (known === undefined && mark !== null) kv.put(JURISDICTION, mark);

@@ -5,8 +5,8 @@ import type { NodeId } from "../../core/raft/types.ts";
 import type { Alarm } from "../../protocol/platform/alarm.ts";
 import {
   archivePrefix,
+  askBootstrapRecord,
   askNode,
-  askWitness,
   linkTo,
   type NodeLink,
   sendMessages,
@@ -130,7 +130,9 @@ export class ObjectHost implements Host {
     const { nodes, counters, node } = this.#parts;
     const record = { shards: node().identity?.shards ?? 1, lastId };
     // Only the bootstrap record of a shard that was split off may be new. It then starts near this node.
-    counters.until(askWitness(nodes, { shard: this.#shard(), id: 0, region: "" }, record)).catch(() => {});
+    counters
+      .until(askBootstrapRecord(nodes, { shard: this.#shard(), id: 0, region: "" }, record))
+      .catch(() => {});
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {

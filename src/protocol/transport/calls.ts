@@ -25,7 +25,7 @@ export const paths = {
   status: "/status",
   prepare: "/prepare",
   start: "/start",
-  witness: "/witness",
+  bootstrapRecord: "/bootstrap-record",
   jurisdiction: "/jurisdiction",
   erase: "/erase",
   abort: "/abort",
@@ -164,25 +164,25 @@ export async function startNode(nodes: DurableObjectNamespace, address: NodeAddr
   return control(nodes, address, paths.start);
 }
 
-/** What the witness of a shard remembers (decision 3). */
-export interface Witnessed {
+/** What an object outside of a shard stores about its bootstrap (decision 3). */
+export interface BootstrapRecord {
   /** How many shards the cluster had at its bootstrap. */
   readonly shards: number;
   /** The highest number of a node that was set up for the shard. It never goes back. */
   readonly lastId: number;
 }
 
-/** Asks a witness, which first stores `news`. Null: it has never stored any. Throws `TransportError`. */
-export function askWitness(
+/** Reads a bootstrap record, after it has stored `news`. Null: it has never stored any. Throws `TransportError`. */
+export function askBootstrapRecord(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  news: Witnessed | null,
-): Promise<Witnessed | null> {
-  return control(nodes, address, paths.witness, { news });
+  news: BootstrapRecord | null,
+): Promise<BootstrapRecord | null> {
+  return control(nodes, address, paths.bootstrapRecord, { news });
 }
 
 /**
- * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or a witness. Null: it knows
+ * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or holds a bootstrap record. Null: it knows
  * of no cluster. Such an object stores `mark`, if there is one, and never becomes a node. Throws `TransportError`.
  */
 export function jurisdictionAt(

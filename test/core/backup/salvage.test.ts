@@ -125,7 +125,7 @@ describe("a salvage of one shard", () => {
     scene.damage("main/3", "h0");
     scene.fleet.pass(3_000);
     await scene.append(low, "l2");
-    scene.witnessed.set("main", { shards: 1, lastId: 4 });
+    scene.bootstrapRecords.set("main", { shards: 1, lastId: 4 });
     scene.wipe("main", 1, 2);
     scene.down.add("main/4");
     expect((await scene.salvage()).text).toContain("Node 4 did not answer");

@@ -6,11 +6,11 @@ import type { CommitRegister } from "./commits.ts";
 import type { DecisionRegister } from "./decision-register.ts";
 import { type EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
+import { diskOf, type ObservedNode, type ObservedNodes } from "./observed-nodes.ts";
 import { isQuorum } from "./quorums.ts";
 import type { SleepRegister } from "./sleep-register.ts";
 import type { SnapshotRegister } from "./snapshots.ts";
 import type { TermRegister } from "./terms.ts";
-import { diskOf, type Witness, type Witnesses } from "./witnesses.ts";
 
 /** What is known of all nodes together. */
 export interface Registers {
@@ -33,7 +33,7 @@ export interface Sender {
 /** Judges the messages that leave nodes: persist before send, and true claims. */
 export class Departures {
   readonly #registers: Registers;
-  readonly #witnesses: Witnesses;
+  readonly #nodes: ObservedNodes;
   readonly #options: Pick<Options, "appendBytesMax">;
   readonly #marks: Marks;
   /** For (term, index): the chain up to `index` that the leader of `term` said to have. */
@@ -41,12 +41,12 @@ export class Departures {
 
   constructor(
     registers: Registers,
-    witnesses: Witnesses,
+    nodes: ObservedNodes,
     options: Pick<Options, "appendBytesMax">,
     marks: Marks,
   ) {
     this.#registers = registers;
-    this.#witnesses = witnesses;
+    this.#nodes = nodes;
     this.#options = options;
     this.#marks = marks;
   }
@@ -83,7 +83,7 @@ export class Departures {
 
   #voteLeft(term: number, voter: NodeId, candidate: NodeId): void {
     this.#registers.terms.vote(term, voter, candidate);
-    const durable = this.#witnesses.of(voter).votes.get(term) === candidate;
+    const durable = this.#nodes.of(voter).votes.get(term) === candidate;
     require(durable, "vote durable before sent", () =>
       `node ${voter}'s vote of term ${term} for ${candidate}`);
   }
@@ -95,25 +95,25 @@ export class Departures {
   #appendLeft(message: AppendEntries, { isStale, hasUnwritten }: Sender): void {
     const { term, from, prevIndex, prevTerm, entries, commitIndex } = message;
     this.#registers.terms.lead(term, from);
-    const witness = this.#witnesses.of(from);
-    const { onDisk } = diskOf(witness);
+    const node = this.#nodes.of(from);
+    const { onDisk } = diskOf(node);
     this.#registers.sleep.appendLeft(message, isStale ? null : onDisk.sleepMark);
     // The entry before may be one that only the leader has, and that it never sent.
     let chain =
       this.#registers.entries.chain(prevTerm, prevIndex) ??
-      witness.lastWritten.get(entryKey(prevTerm, prevIndex));
-    require(chain !== undefined || witness.isFailing, "leader's claim", () =>
+      node.lastWritten.get(entryKey(prevTerm, prevIndex));
+    require(chain !== undefined || node.isFailing, "leader's claim", () =>
       `leader ${from} sends after ${prevIndex}, which no node has`);
     if (chain === undefined) return;
     for (const entry of entries) {
       chain = chainOf(chain, entry);
       this.#registers.entries.add(entry, chain);
-      this.#registers.decisions.written(entry, witness.wallNow());
+      this.#registers.decisions.written(entry, node.wallNow());
     }
     this.#claims.set(entryKey(term, prevIndex + entries.length), chain);
     const isTrue =
       commitIndex <= this.#registers.commits.last ||
-      ((entries.length > 0 || hasUnwritten || isStale) && this.#isOnQuorum(witness, commitIndex, term));
+      ((entries.length > 0 || hasUnwritten || isStale) && this.#isOnQuorum(node, commitIndex, term));
     require(isTrue, "commit before told", () => `leader ${from} tells of commit ${commitIndex}`);
     this.#requireBounded(message);
   }
@@ -124,13 +124,13 @@ export class Departures {
    * writes just behind its messages. The commit is then a true one: the object's next life has the entry too, and votes for no
    * candidate without it.
    */
-  #isOnQuorum(witness: Witness, index: number, term: Term): boolean {
-    const { log, configurations } = diskOf(witness).written;
+  #isOnQuorum(node: ObservedNode, index: number, term: Term): boolean {
+    const { log, configurations } = diskOf(node).written;
     if (log.terms[index] !== term) return false;
     const written = configurations.slice(-2).map(({ configuration }) => configuration);
-    const holds = this.#witnesses.holders(witness, index);
+    const holds = this.#nodes.holders(node, index);
     // A log may have none yet.
-    return [...written, witness.configuration].some((one) => one !== null && isQuorum(one, holds));
+    return [...written, node.configuration].some((one) => one !== null && isQuorum(one, holds));
   }
 
   #requireBounded({ from, entries }: AppendEntries): void {
@@ -146,10 +146,10 @@ export class Departures {
     const claim = this.#claims.get(entryKey(term, matchIndex));
     require(claim !== undefined, "honest acknowledgement", () =>
       `node ${from} accepts ${matchIndex}, which was not sent in term ${term}`);
-    const witness = this.#witnesses.of(from);
-    const { hardState, log } = diskOf(witness).onDisk;
+    const node = this.#nodes.of(from);
+    const { hardState, log } = diskOf(node).onDisk;
     this.#registers.sleep.acceptedLeft(message);
-    const overtaken = hardState.currentTerm > term && witness.everWritten.has(claim);
+    const overtaken = hardState.currentTerm > term && node.everWritten.has(claim);
     const durable = log.chains[matchIndex] === claim || (matchIndex > 0 && overtaken);
     require(durable, "durable before acknowledged", () =>
       `node ${from} acknowledges ${matchIndex} of term ${term}`);
@@ -157,7 +157,7 @@ export class Departures {
 
   /** A follower's commit index is durable there. */
   #commitLeft(id: NodeId, commitIndex: number): void {
-    const { log } = diskOf(this.#witnesses.of(id)).onDisk;
+    const { log } = diskOf(this.#nodes.of(id)).onDisk;
     require(log.chains[commitIndex] ===
       this.#registers.commits.chains[commitIndex], "durable before acknowledged", () =>
       `node ${id} tells of commit ${commitIndex}`);

@@ -11,12 +11,12 @@ import { DecisionRegister } from "./decision-register.ts";
 import { Departures, type Sender } from "./departures.ts";
 import { EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
+import { diskOf, type ObservedNode, ObservedNodes } from "./observed-nodes.ts";
 import { areNeighbours, isQuorum } from "./quorums.ts";
 import type { Committed } from "./replay.ts";
 import { SleepRegister } from "./sleep-register.ts";
 import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
-import { diskOf, type Witness, Witnesses } from "./witnesses.ts";
 
 /**
  * The properties of Raft (paper figure 3) and of persist-before-send, judged from outside: by writes, by the messages
@@ -29,7 +29,7 @@ export class Oracle {
   readonly #snapshots: SnapshotRegister;
   readonly sleep = new SleepRegister();
   readonly #decisions = new DecisionRegister();
-  readonly #witnesses = new Witnesses();
+  readonly #nodes = new ObservedNodes();
   readonly #departures: Departures;
   readonly #marks: Marks;
 
@@ -39,16 +39,16 @@ export class Oracle {
     const snapshots = new SnapshotRegister(entries, commits, options, marks);
     this.#snapshots = snapshots;
     const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
-    this.#departures = new Departures(registers, this.#witnesses, options, marks);
+    this.#departures = new Departures(registers, this.#nodes, options, marks);
   }
 
   /** Watches a node's disk from now on. */
   observer(id: NodeId): DiskObserver {
-    const witness = this.#witnesses.of(id);
+    const node = this.#nodes.of(id);
     return {
       committed: (index) => this.#link(index),
-      writing: (image, written) => this.#writing(witness, image, written),
-      durable: (written) => this.#durable(witness, written),
+      writing: (image, written) => this.#writing(node, image, written),
+      durable: (written) => this.#durable(node, written),
     };
   }
 
@@ -66,46 +66,46 @@ export class Oracle {
 
   /** `wallNow`: what the node's clock shows, ms since the epoch. */
   attach(id: NodeId, disk: Disk, wallNow: () => number): void {
-    Object.assign(this.#witnesses.of(id), { disk, wallNow });
+    Object.assign(this.#nodes.of(id), { disk, wallNow });
   }
 
   restarted(id: NodeId): void {
-    const witness = this.#witnesses.of(id);
-    const disk = diskOf(witness);
+    const node = this.#nodes.of(id);
+    const disk = diskOf(node);
     require(disk.isSound(), "storage", () => `node ${id} does not read back what it wrote`);
     this.#snapshots.restarted(id);
-    witness.commitIndex = disk.onDisk.snapshot.index;
-    witness.role = "follower";
-    witness.isFailing = false;
-    witness.term = disk.onDisk.hardState.currentTerm;
-    witness.bootMark = disk.onDisk.sleepMark;
+    node.commitIndex = disk.onDisk.snapshot.index;
+    node.role = "follower";
+    node.isFailing = false;
+    node.term = disk.onDisk.hardState.currentTerm;
+    node.bootMark = disk.onDisk.sleepMark;
     this.sleep.restarted(id, disk.onDisk.sleepMark);
   }
 
   /** A node has taken a step, and this is its status. */
   stepped(id: NodeId, status: Status): "elected" | "all asleep" | null {
-    const witness = this.#witnesses.of(id);
+    const node = this.#nodes.of(id);
     const { currentTerm, role, commitIndex, configuration, snapshotIndex, lastIndex } = status;
     require(snapshotIndex <= commitIndex && commitIndex <= lastIndex, "snapshot, commit, last", () =>
       `node ${id} has snapshot ${snapshotIndex}, commit ${commitIndex}, last ${lastIndex}`);
-    require(currentTerm >= witness.term, "monotonic term", () =>
-      `node ${id} went from ${witness.term} to ${currentTerm}`);
-    const leads = role === "leader" && (witness.role !== "leader" || witness.term !== currentTerm);
+    require(currentTerm >= node.term, "monotonic term", () =>
+      `node ${id} went from ${node.term} to ${currentTerm}`);
+    const leads = role === "leader" && (node.role !== "leader" || node.term !== currentTerm);
     const resumed = leads && this.terms.leader(currentTerm) === id;
-    const gaveUp = witness.role === "leader" && role !== "leader" && witness.term === currentTerm;
+    const gaveUp = node.role === "leader" && role !== "leader" && node.term === currentTerm;
     if (gaveUp) this.#marks.count("reached: a leader stepped down by itself");
-    witness.term = currentTerm;
-    witness.role = role;
-    if (resumed) this.#resumed(witness, status);
-    else if (leads) this.#elected(witness, configuration);
-    witness.bootMark = null;
-    const before = witness.configuration ?? configuration;
-    witness.configuration = configuration;
-    if (commitIndex !== witness.commitIndex) this.#committed(witness, commitIndex, [before, configuration]);
-    this.#requireOneChange(witness);
-    const allAsleep = this.sleep.stepped(id, status, diskOf(witness).written.sleepMark);
+    node.term = currentTerm;
+    node.role = role;
+    if (resumed) this.#resumed(node, status);
+    else if (leads) this.#elected(node, configuration);
+    node.bootMark = null;
+    const before = node.configuration ?? configuration;
+    node.configuration = configuration;
+    if (commitIndex !== node.commitIndex) this.#committed(node, commitIndex, [before, configuration]);
+    this.#requireOneChange(node);
+    const allAsleep = this.sleep.stepped(id, status, diskOf(node).written.sleepMark);
     if (allAsleep) this.#marks.count("reached: the cluster slept");
-    if (allAsleep && diskOf(witness).written.sleepMark?.absent)
+    if (allAsleep && diskOf(node).written.sleepMark?.absent)
       this.#marks.count("reached: the cluster slept without a member");
     if (allAsleep) return "all asleep";
     return leads && !resumed ? "elected" : null;
@@ -115,41 +115,41 @@ export class Oracle {
    * A write has ended this node. What a leader sent before the write may tell of a commit that its status did not show yet.
    */
   failed(id: NodeId, { role, commitIndex, configuration }: Status): void {
-    const witness = this.#witnesses.of(id);
-    witness.isFailing = true;
-    if (role === "leader" && commitIndex > witness.commitIndex)
-      this.#committed(witness, commitIndex, [witness.configuration ?? configuration, configuration]);
+    const node = this.#nodes.of(id);
+    node.isFailing = true;
+    if (role === "leader" && commitIndex > node.commitIndex)
+      this.#committed(node, commitIndex, [node.configuration ?? configuration, configuration]);
   }
 
-  #resumed({ id, bootMark }: Witness, status: Status): void {
+  #resumed({ id, bootMark }: ObservedNode, status: Status): void {
     this.sleep.resumed(id, status, bootMark);
     this.#marks.count("reached: a leader resumed its term after a restart");
   }
 
-  #elected(witness: Witness, configuration: Configuration): void {
-    const { id, term } = witness;
+  #elected(node: ObservedNode, configuration: Configuration): void {
+    const { id, term } = node;
     const hasVoted = (voter: NodeId): boolean => voter === id || this.terms.votedFor(term, voter) === id;
     // A change of members may follow the election in the same step.
-    const inForce = [configuration, witness.configuration ?? configuration];
+    const inForce = [configuration, node.configuration ?? configuration];
     require(inForce.some((one) => isQuorum(one, hasVoted)), "elected by a quorum", () =>
       `node ${id} leads term ${term} with too few votes`);
     if (this.sleep.isReplaced(term, id))
       this.#marks.count("reached: a dead leader was replaced after a wake");
     this.terms.lead(term, id);
-    this.commits.elected(id, term, diskOf(witness).written.log);
+    this.commits.elected(id, term, diskOf(node).written.log);
     this.#marks.count("reached: a leader was elected");
-    const isAlone = this.#witnesses.all.every((other) => other === witness || other.role !== "leader");
+    const isAlone = this.#nodes.all.every((other) => other === node || other.role !== "leader");
     if (!isAlone) this.#marks.count("reached: two leaders, of different terms");
   }
 
-  #committed(witness: Witness, commitIndex: number, inForce: readonly Configuration[]): void {
-    const { id, term, role, commitIndex: before } = witness;
+  #committed(node: ObservedNode, commitIndex: number, inForce: readonly Configuration[]): void {
+    const { id, term, role, commitIndex: before } = node;
     require(commitIndex > before, "monotonic commit", () =>
       `node ${id} went from ${before} to ${commitIndex}`);
-    const { log } = diskOf(witness).written;
+    const { log } = diskOf(node).written;
     const isOlder = log.terms[this.commits.last + 1] !== term;
     const isNew = this.commits.committed(id, log, before, commitIndex);
-    witness.commitIndex = commitIndex;
+    node.commitIndex = commitIndex;
     if (role === "leader") {
       if (isNew && isOlder) this.#marks.count("reached: a leader committed an older term's entry");
       const own = log.terms[commitIndex] === term;
@@ -157,20 +157,20 @@ export class Oracle {
         `leader ${id} of term ${term} commits ${commitIndex} of term ${log.terms[commitIndex]}`);
     }
     if (isNew || role === "leader") this.commits.note(term, commitIndex);
-    if (isNew) this.#requireQuorum(witness, commitIndex, inForce);
+    if (isNew) this.#requireQuorum(node, commitIndex, inForce);
   }
 
   /** At its first commit, a majority has the entry on disk: of the configuration before that step, or after it. */
-  #requireQuorum(witness: Witness, index: number, inForce: readonly Configuration[]): void {
-    const holds = this.#witnesses.holders(witness, index);
+  #requireQuorum(node: ObservedNode, index: number, inForce: readonly Configuration[]): void {
+    const holds = this.#nodes.holders(node, index);
     require(inForce.some((configuration) => isQuorum(configuration, holds)), "durable quorum", () =>
-      `entry ${index} is committed, and on the disks of ${this.#witnesses.all.filter(({ id }) => holds(id)).map(({ id }) => id)}`);
+      `entry ${index} is committed, and on the disks of ${this.#nodes.all.filter(({ id }) => holds(id)).map(({ id }) => id)}`);
   }
 
-  #writing(witness: Witness, image: Image, written: Written): void {
+  #writing(node: ObservedNode, image: Image, written: Written): void {
     const { persist, filled, chains } = written;
     const { hardState, truncateFrom, snapshot } = persist;
-    const { id } = witness;
+    const { id } = node;
     const current = image.hardState;
     if (hardState !== null) {
       const { currentTerm, votedFor } = hardState;
@@ -181,16 +181,16 @@ export class Oracle {
       require(kept, "single vote", () => `node ${id} changes its vote of term ${currentTerm}`);
     }
     if (snapshot !== null && this.#snapshots.writing(id, image, written, snapshot) === "compaction")
-      this.#compacting(witness, image, snapshot.mark.index);
+      this.#compacting(node, image, snapshot.mark.index);
     // The entries that a snapshot replaces are the same, or were never committed.
     const from = snapshot === null ? truncateFrom : truncateFrom && snapshot.mark.index + 1;
-    if (from !== null) this.#truncating(witness, image, from, (hardState ?? current).currentTerm);
-    for (const { chain } of filled) witness.everWritten.add(chain);
-    this.#configuring(witness, image, persist);
-    for (const chain of chains) witness.everWritten.add(chain);
+    if (from !== null) this.#truncating(node, image, from, (hardState ?? current).currentTerm);
+    for (const { chain } of filled) node.everWritten.add(chain);
+    this.#configuring(node, image, persist);
+    for (const chain of chains) node.everWritten.add(chain);
     for (const [i, entry] of persist.append.entries()) {
-      witness.lastWritten.set(entryKey(entry.term, entry.index), chains[i] as Chain);
-      this.#decisions.written(entry, witness.wallNow());
+      node.lastWritten.set(entryKey(entry.term, entry.index), chains[i] as Chain);
+      this.#decisions.written(entry, node.wallNow());
     }
   }
 
@@ -198,26 +198,26 @@ export class Oracle {
    * Entries count only once they are durable. A leader that woke, wrote an entry, and lost both, sleeps on in its
    * term. It may write another entry in that place, because no node has seen the first.
    */
-  #durable({ id, votes }: Witness, { persist: { hardState, sleep, append }, chains }: Written): void {
+  #durable({ id, votes }: ObservedNode, { persist: { hardState, sleep, append }, chains }: Written): void {
     if (sleep !== null && sleep !== "awake") this.sleep.durable(id, sleep);
     if (hardState !== null) votes.set(hardState.currentTerm, hardState.votedFor);
     for (const [i, entry] of append.entries()) this.entries.add(entry, chains[i] as Chain);
   }
 
   /** Of a log's configurations only the last may be uncommitted (paper §6, thesis §4.3). */
-  #requireOneChange(witness: Witness): void {
-    const [before, last] = diskOf(witness).written.configurations.slice(-2);
+  #requireOneChange(node: ObservedNode): void {
+    const [before, last] = diskOf(node).written.configurations.slice(-2);
     if (before === undefined || last === undefined) return;
     // A leader that committed it, wrote the next and crashed has not reported that.
     const isCommitted =
       before.index <= this.commits.last ||
-      isQuorum(before.configuration, this.#witnesses.holders(witness, before.index));
+      isQuorum(before.configuration, this.#nodes.holders(node, before.index));
     require(isCommitted, "one change at a time", () =>
-      `node ${witness.id} has configurations ${before.index} and ${last.index}, and neither is committed`);
+      `node ${node.id} has configurations ${before.index} and ${last.index}, and neither is committed`);
   }
 
   /** Any two neighbours share their quorums. */
-  #configuring(witness: Witness, image: Image, { truncateFrom, append }: Written["persist"]): void {
+  #configuring(node: ObservedNode, image: Image, { truncateFrom, append }: Written["persist"]): void {
     let before = image.configurations.findLast(
       ({ index }) => index < (truncateFrom ?? Number.POSITIVE_INFINITY),
     );
@@ -226,7 +226,7 @@ export class Oracle {
         const overlap = areNeighbours(before.configuration, next.configuration);
         require(overlap, "quorums overlap", () =>
           `configuration ${next.index} does not follow from the one before`);
-        if (witness.role === "leader") this.#promoting(witness, image, before, next);
+        if (node.role === "leader") this.#promoting(node, image, before, next);
       }
       this.#marks.count("reached: a configuration was written");
       if (isJoint(next.configuration)) this.#marks.count("reached: a joint configuration was written");
@@ -236,7 +236,7 @@ export class Oracle {
 
   /** A leader promotes learners: each has on disk all entries from before it was added (thesis §4.2.1). */
   #promoting(
-    witness: Witness,
+    node: ObservedNode,
     { configurations }: Image,
     before: PlacedConfiguration,
     { configuration }: PlacedConfiguration,
@@ -246,12 +246,12 @@ export class Oracle {
       this.#marks.count("reached: a learner became a voter");
       // Others may have followed: one that only raises the format keeps the learners.
       const added = configurations.find((one) => one.configuration.learners.includes(learner)) ?? before;
-      require(this.#witnesses.holders(witness, added.index)(learner), "voters that have caught up", () =>
+      require(this.#nodes.holders(node, added.index)(learner), "voters that have caught up", () =>
         `node ${learner} becomes a voter, and lacks entry ${added.index}, by which it was added`);
     }
   }
 
-  #truncating({ id, commitIndex }: Witness, { log }: Image, from: number, term: number): void {
+  #truncating({ id, commitIndex }: ObservedNode, { log }: Image, from: number, term: number): void {
     const leads = this.terms.leader(term) === id;
     require(!leads, "leader append-only", () => `leader ${id} of term ${term} truncates from ${from}`);
     const committed = from <= commitIndex || this.commits.isCommitted(log, from, term);
@@ -261,15 +261,15 @@ export class Oracle {
   }
 
   /** A node compacts only committed entries, even if it crashes before its status shows that. */
-  #compacting(witness: Witness, { log, hardState, configurations }: Image, index: number): void {
-    if (!this.commits.committed(witness.id, log, witness.commitIndex, index)) return;
+  #compacting(node: ObservedNode, { log, hardState, configurations }: Image, index: number): void {
+    if (!this.commits.committed(node.id, log, node.commitIndex, index)) return;
     this.commits.note(hardState.currentTerm, index);
     const inForce = [
-      witness.configuration,
+      node.configuration,
       ...configurations.slice(-2).map(({ configuration }) => configuration),
     ];
     this.#requireQuorum(
-      witness,
+      node,
       index,
       inForce.filter((configuration) => configuration !== null),
     );

@@ -97,7 +97,7 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
   };
   return {
     ...{ prepare: never, start: never, socket: never, abort: never },
-    witness: async ({ shard }) => ({ shards: world.plan.shards, lastId: recordedId(network, shard) }),
+    bootstrapRecord: async ({ shard }) => ({ shards: world.plan.shards, lastId: recordedId(network, shard) }),
     status: async ({ shard, id }) =>
       network.machines.find((one) => one.shard === shard && one.id === id)?.status ?? null,
     async ask(address, request, terms) {

@@ -227,7 +227,7 @@ export class Machine implements Host {
     throw new Error(`there is no shard ${shard}`);
   }
 
-  /** The simulated witness misses all changes of members. */
+  /** The simulated bootstrap record misses all changes of members. */
   updateBootstrapRecord(): void {}
 
   /** There are no subscriptions here. */

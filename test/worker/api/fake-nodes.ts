@@ -18,7 +18,7 @@ import { isForeign } from "../../../src/node/splits/splits.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { decodeOpening, type SocketOpening } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import type { Witnessed } from "../../../src/protocol/transport/calls.ts";
+import type { BootstrapRecord } from "../../../src/protocol/transport/calls.ts";
 import type {
   Answer,
   Failure,
@@ -91,8 +91,8 @@ export class FakeNodes implements Nodes {
   readonly membership = new FakeMembership();
   /** Nodes that sleep, as `cluster/id`. */
   readonly asleep = new Set<string>();
-  /** What the witness of each shard has. */
-  readonly witnessed = new Map<string, Witnessed>();
+  /** The bootstrap record of each shard. */
+  readonly bootstrapRecords = new Map<string, BootstrapRecord>();
   readonly #nodes = new Map<string, FakeNode>();
   readonly #logs = new Map<string, Storage>();
 
@@ -164,10 +164,13 @@ export class FakeNodes implements Nodes {
     return true;
   }
 
-  async witness({ shard }: NodeAddress, news: Witnessed | null): Promise<Witnessed | null> {
+  async bootstrapRecord(
+    { shard }: NodeAddress,
+    news: BootstrapRecord | null,
+  ): Promise<BootstrapRecord | null> {
     if (this.down.has(`${shard}/0`)) throw new TransportError("down");
-    if (news !== null) this.witnessed.set(shard, news);
-    return this.witnessed.get(shard) ?? null;
+    if (news !== null) this.bootstrapRecords.set(shard, news);
+    return this.bootstrapRecords.get(shard) ?? null;
   }
 
   /** The nodes of `main` have no place for a socket, so readers wait in their calls. */

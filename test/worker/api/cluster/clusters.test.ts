@@ -182,7 +182,7 @@ describe("a shard whose nodes have all lost their storage", () => {
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
   });
 
-  test("is not set up again, and not called new, while its witness is silent", async () => {
+  test("is not set up again, and not called new, while its bootstrap record can't be reached", async () => {
     await api.bootstrap();
     wipe("main");
     api.nodes.down.add("main/0");
@@ -197,24 +197,24 @@ describe("a shard whose nodes have all lost their storage", () => {
       [a, b],
       [b, a],
     ]),
-  )("has its witness outside of %s, in the same jurisdiction", async (REGIONS, region) => {
+  )("has its bootstrap record outside of %s, in the same jurisdiction", async (REGIONS, region) => {
     api = new Harness({ LOCAL: "on", REGIONS });
-    const witness = vi.spyOn(api.nodes, "witness");
+    const bootstrapRecord = vi.spyOn(api.nodes, "bootstrapRecord");
     await api.bootstrap();
-    expect(witness.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
+    expect(bootstrapRecord.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
   });
 
-  test("is not set up again after its witness was lost, if the members have changed since", async () => {
+  test("is not set up again after its bootstrap record was lost, if the members have changed since", async () => {
     await api.bootstrap();
-    api.nodes.witnessed.clear();
+    api.nodes.bootstrapRecords.clear();
     await api.sendJson("POST", "/v1/cluster/members", { remove: [3] });
     wipe("main");
     await refusedAs("node-lost");
   });
 
-  test("has a witness before any node starts", async () => {
+  test("has a bootstrap record before any node starts", async () => {
     const start = vi.spyOn(api.nodes, "start");
-    vi.spyOn(api.nodes, "witness")
+    vi.spyOn(api.nodes, "bootstrapRecord")
       .mockResolvedValueOnce(null)
       .mockRejectedValueOnce(new TransportError("lost"));
     await refusedAs("cluster-incomplete");

@@ -6,7 +6,7 @@ import type { Chain } from "./chain.ts";
 import { require } from "./finding.ts";
 
 /** What is remembered of one node, across its restarts. */
-export interface Witness {
+export interface ObservedNode {
   readonly id: NodeId;
   disk: Disk | null;
   /** What its clock shows, ms since the epoch. */
@@ -29,13 +29,13 @@ export interface Witness {
 }
 
 /** One for each node. */
-export class Witnesses {
-  readonly all: Witness[] = [];
+export class ObservedNodes {
+  readonly all: ObservedNode[] = [];
 
-  of(id: NodeId): Witness {
+  of(id: NodeId): ObservedNode {
     const known = this.all[id - 1];
     if (known !== undefined) return known;
-    const made: Witness = {
+    const made: ObservedNode = {
       ...{ id, disk: null, term: 0, commitIndex: 0, role: "follower", configuration: null, bootMark: null },
       isFailing: false,
       ...{ votes: new Map(), lastWritten: new Map(), everWritten: new Set(), wallNow: () => Number.NaN },
@@ -44,14 +44,14 @@ export class Witnesses {
     return made;
   }
 
-  /** The nodes that have on disk what `witness` has written up to `index`. */
-  holders(witness: Witness, index: number): (id: NodeId) => boolean {
-    const chain = diskOf(witness).written.log.chains[index];
+  /** The nodes that have on disk what `node` has written up to `index`. */
+  holders(node: ObservedNode, index: number): (id: NodeId) => boolean {
+    const chain = diskOf(node).written.log.chains[index];
     return (id) => this.of(id).disk?.onDisk.log.chains[index] === chain;
   }
 }
 
-export function diskOf({ disk, id }: Witness): Disk {
+export function diskOf({ disk, id }: ObservedNode): Disk {
   require(disk !== null, "set-up", () => `node ${id} has no disk`);
   return disk;
 }
