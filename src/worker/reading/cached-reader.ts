@@ -125,13 +125,13 @@ export class CachedReader implements Pages {
   }
 
   /**
-   * Compares a settled page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
+   * Compares an immutable page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
    * last, so no request holds them while it waits.
    */
   async #readCached(cache: PageCache, key: CacheKey): Promise<FoundPage> {
     let kept = await this.#open(cache, { ...key, afterTrim: this.#earliest });
     try {
-      if (!kept.isSettled) return await this.#load(kept);
+      if (!kept.isImmutable) return await this.#load(kept);
       const head = await this.#open(cache, {
         ...this.#subject,
         from: { at: "tail" },

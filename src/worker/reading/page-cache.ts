@@ -20,8 +20,8 @@ import { type OpenBell, PageReader } from "./page-reader.ts";
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
 export const FRESH_S = 2;
 
-/** How long the cache keeps a settled page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
-export const SETTLED_S = 3_600;
+/** How long the cache keeps an immutable page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
+export const IMMUTABLE_S = 3_600;
 
 /** What a reader asks the cache for. All of it is in the URL. The reader's token is checked before. */
 export interface CacheKey {
@@ -36,7 +36,7 @@ export interface CacheKey {
   readonly max_bytes: number;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
-  /** Changes the key, if the cache has the page of another life. Only a page of this life is settled under that key. */
+  /** Changes the key, if the cache has the page of another life. Only a page of this life is immutable under that key. */
   readonly life?: string;
   /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
   readonly afterTrim?: number | undefined;
@@ -51,8 +51,8 @@ export interface PageMetadata extends Pick<FoundPage, "index"> {
   readonly bytes: number;
   /** Pages with the same `life` agree on each record. It changes with a deletion, a restore and a split. */
   readonly life: string;
-  /** Whether it is kept for `SETTLED_S`. Then its records may be gone by now. */
-  readonly isSettled: boolean;
+  /** Whether it is kept for `IMMUTABLE_S`. Then its records may be gone by now. */
+  readonly isImmutable: boolean;
 }
 
 /** The entrypoint `TimberlineCache`, as the Worker calls it. */
@@ -96,12 +96,12 @@ export async function answerMiss(
     c.set("tenant", key.tenant);
     if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).place(key)));
     const { page, index, life } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
-    const isSettled = (key.life ?? life) === life && isFinal(key.from, page);
+    const isImmutable = (key.life ?? life) === life && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
-    const metadata: PageMetadata = { index, life, isSettled, bytes: body.length };
+    const metadata: PageMetadata = { index, life, isImmutable, bytes: body.length };
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
-      "Cache-Control": `s-maxage=${isSettled ? SETTLED_S : freshS(page)}`,
+      "Cache-Control": `s-maxage=${isImmutable ? IMMUTABLE_S : freshS(page)}`,
       "Cache-Tag": `${key.cluster}/${key.log}`,
       [METADATA_HEADER]: JSON.stringify(metadata),
     };

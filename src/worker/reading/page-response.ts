@@ -23,7 +23,7 @@ type HeaderValues = Readonly<Record<string, string>>;
 
 function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
-  return isSettled(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
+  return isImmutable(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
 }
 
 /** The headers of every page, in every format. */
@@ -113,7 +113,7 @@ export interface AskedPage {
 }
 
 /** Whether a page never changes: it begins at a sequence number, and ends before the tail. */
-function isSettled({ from }: AskedPage, { next, tail }: Page): boolean {
+function isImmutable({ from }: AskedPage, { next, tail }: Page): boolean {
   return from.at === "seq" && next < tail;
 }
 

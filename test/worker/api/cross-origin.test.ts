@@ -184,18 +184,18 @@ describe("a page of an origin of CORS_ORIGINS can read", () => {
     await api.append("a", '{"records":[{"data":"0"},{"data":"1"}]}', bearer);
     return api;
   }
-  const settled = "/v1/logs/a/records?from=0&limit=1";
+  const immutable = "/v1/logs/a/records?from=0&limit=1";
 
   test("a page of records that it may keep, and that it is still right", async () => {
     const api = await withRecords();
-    const page = await fromPage(api, "GET", settled, bearer);
+    const page = await fromPage(api, "GET", immutable, bearer);
     expectShared(page);
     expect(listed(page, "Vary")).toEqual(["accept", "authorization", "origin"]);
     expect(listed(page, "Access-Control-Expose-Headers")).toEqual(
       expect.arrayContaining(["etag", "timberline-next", "timberline-index"]),
     );
     const tag = { "If-None-Match": page.headers.get("ETag") ?? "" };
-    const same = await fromPage(api, "GET", settled, { ...bearer, ...tag });
+    const same = await fromPage(api, "GET", immutable, { ...bearer, ...tag });
     expect(same.status).toBe(304);
     expectShared(same);
     expect(listed(same, "Vary")).toEqual(["accept", "authorization", "origin"]);

@@ -16,7 +16,7 @@ import type { Nodes } from "../../../src/routing/world.ts";
 import { StandInCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
 import { CachedReader } from "../../../src/worker/reading/cached-reader.ts";
-import { FRESH_S, SETTLED_S } from "../../../src/worker/reading/page-cache.ts";
+import { FRESH_S, IMMUTABLE_S } from "../../../src/worker/reading/page-cache.ts";
 import { answersOf } from "../../node/fake-host.ts";
 import { readsOfCrowd, withCache } from "../../routing/crowd.ts";
 import { FleetNodes, namesIn } from "../../routing/fleet-nodes.ts";
@@ -148,23 +148,23 @@ describe("a page at the tail", () => {
   });
 });
 
-describe("a settled page", () => {
-  const settled = "from=0&limit=2";
-  beforeEach(() => cached(settled));
+describe("an immutable page", () => {
+  const immutable = "from=0&limit=2";
+  beforeEach(() => cached(immutable));
 
   test("is read once an hour, and shows the log's present tail", async () => {
     await append("a", "3");
-    pass(SETTLED_S - 1);
+    pass(IMMUTABLE_S - 1);
     const reads = await readsDuring(async () => {
-      expect((await cached(settled)).json).toMatchObject({ next: 2, tail: 4, complete: false });
-      expect(dataOf(await cached(`${settled}&until=3`))).toEqual(["0", "1"]);
+      expect((await cached(immutable)).json).toMatchObject({ next: 2, tail: 4, complete: false });
+      expect(dataOf(await cached(`${immutable}&until=3`))).toEqual(["0", "1"]);
     });
     expect(reads).toEqual(["tail"]);
   });
 
   test("is purged by a trim, also a snapshot's, and by a deletion in either API", async () => {
     await post("logs/a/trim", { before: 1 });
-    expect(await cached(settled)).toMatchObject(problem(410, "trimmed"));
+    expect(await cached(immutable)).toMatchObject(problem(410, "trimmed"));
     await cached("from=1&limit=1");
     await saveSnapshot(2);
     expect(await cached("from=1&limit=1")).toMatchObject(problem(410, "trimmed"));
@@ -179,21 +179,21 @@ describe("a settled page", () => {
   test("outlives its records by at most two seconds if purges are lost", async () => {
     await losePurges();
     await post("logs/a/trim", { before: 1 });
-    expect(dataOf(await cached(settled))).toEqual(["0", "1"]);
+    expect(dataOf(await cached(immutable))).toEqual(["0", "1"]);
     pass();
-    expect(await cached(settled)).toMatchObject(problem(410, "trimmed", { earliest: 1 }));
+    expect(await cached(immutable)).toMatchObject(problem(410, "trimmed", { earliest: 1 }));
     await remove("a");
     pass();
-    expect(await cached(settled)).toMatchObject(problem(404, "log-not-found"));
+    expect(await cached(immutable)).toMatchObject(problem(404, "log-not-found"));
   });
 
   test("ends with its log's time", async () => {
     await put("timed", { expires_at: api.nodes.clock + 60_000 });
     await append("timed", "0", "1", "2");
-    await cached(settled, "timed");
+    await cached(immutable, "timed");
     api.nodes.clock += 60_000;
     pass();
-    expect(await cached(settled, "timed")).toMatchObject(problem(404, "log-not-found"));
+    expect(await cached(immutable, "timed")).toMatchObject(problem(404, "log-not-found"));
   });
 
   test("is not served for a new life of its name, whose own page is then kept", async () => {
@@ -203,15 +203,15 @@ describe("a settled page", () => {
     await remove("a");
     await put("a", { fork: { source: "b" } });
     pass();
-    expect(dataOf(await cached(settled))).toEqual(["x", "y"]);
-    expect(await readsDuring(() => cached(settled))).toEqual([]);
+    expect(dataOf(await cached(immutable))).toEqual(["x", "y"]);
+    expect(await readsDuring(() => cached(immutable))).toEqual([]);
   });
 
   test("reaches no token for other logs", async () => {
-    expect((await cached(settled, "a", await signed({ prefix: "b" }))).status).toBe(403);
-    expect((await cached(settled, "a", await signed({ actions: ["append"] }))).status).toBe(403);
-    expect((await cached(settled, "a", bearer("wrong"))).status).toBe(401);
-    expect((await get(`logs/a/records?${settled}`)).status).toBe(401);
+    expect((await cached(immutable, "a", await signed({ prefix: "b" }))).status).toBe(403);
+    expect((await cached(immutable, "a", await signed({ actions: ["append"] }))).status).toBe(403);
+    expect((await cached(immutable, "a", bearer("wrong"))).status).toBe(401);
+    expect((await get(`logs/a/records?${immutable}`)).status).toBe(401);
   });
 
   test("is not served under another name of the cluster", async () => {
@@ -224,11 +224,11 @@ describe("a settled page", () => {
       sleep: async () => {},
     };
     api.execution = withCache(world, renamed, cache);
-    expect(await cached(settled)).toMatchObject(problem(404, "log-not-found"));
+    expect(await cached(immutable)).toMatchObject(problem(404, "log-not-found"));
   });
 
   test("is paid by the tenant that asks for it", async () => {
-    await readsDuring(async () => cached(settled, "a", await signed({ prefix: "a" })));
+    await readsDuring(async () => cached(immutable, "a", await signed({ prefix: "a" })));
     expect(api.nodes.asked.map(({ request }) => request.tenant)).toEqual(["a", "a"]);
   });
 });
@@ -375,7 +375,7 @@ describe("with real nodes", () => {
     begin(nodes.isolate());
   });
 
-  test("a settled page follows its log through a split", async () => {
+  test("an immutable page follows its log through a split", async () => {
     const [log = ""] = namesIn(3);
     await put(log, {});
     await append(log, "0", "1", "2");
