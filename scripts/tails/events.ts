@@ -6,7 +6,7 @@ export interface SentEvent {
   readonly data: string;
 }
 
-/** The complete events of a text that arrives in pieces, without signs of life. */
+/** The complete events of a text that arrives in pieces, without keep-alives. */
 export async function* sentEvents(pieces: AsyncIterable<string>): AsyncGenerator<SentEvent> {
   let rest = "";
   for await (const piece of pieces) {

@@ -74,7 +74,7 @@ export class Node {
 
   #load(): void {
     const stored = this.#host.storage.load();
-    const boot = stored && isSign(stored.identity) ? asRemoved(stored) : stored;
+    const boot = stored && isTombstone(stored.identity) ? asRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;
     this.#founding = null;
@@ -199,7 +199,7 @@ export class Node {
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
-    // Signs and added members have another identity than the one in the call. They name the members too.
+    // Tombstones and added members have another identity than the one in the call. They name the members too.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "found", state: "absent", upTo: 0 });
     else if (this.#founding === null) report();
@@ -245,10 +245,10 @@ const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null 
 const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
 
 /**
- * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveSigns`). It has forgotten its
+ * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveTombstones`). It has forgotten its
  * votes and entries. A node that has missed the removal would count it, and the two could be a second shard.
  */
-const isSign = ({ id, configuration }: Identity): boolean =>
+const isTombstone = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);
 
 /** A removed node takes no part in consensus. It only tells other removed nodes to stop. */

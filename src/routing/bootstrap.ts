@@ -108,15 +108,15 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
 }
 
 /** How long a lost node may take to show that it has nothing, ms. */
-const signTimeoutMs = 1_000;
+const lostNodeMs = 1_000;
 
 /**
- * Leaves signs: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
+ * Leaves node tombstones: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
  * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
- * storage are set up again. A sign takes no part in consensus (`isSign`), so it is safe in a shard that was split off too.
+ * storage are set up again. A tombstone takes no part in consensus (`isTombstone`), so it is safe in a shard that was split off too.
  * The bootstrap record gets the numbers of all nodes, with those that are being `added`.
  */
-export async function leaveSigns(
+export async function leaveTombstones(
   nodes: Nodes,
   shard: Shard,
   placed: Pick<Identity, "configuration" | "configurationIndex">,
@@ -124,8 +124,8 @@ export async function leaveSigns(
 ): Promise<void> {
   const { members, regions, shards } = shard;
   const former = members.filter(({ id }) => !isMember(placed.configuration, id));
-  const sign = async (node: NodeAddress): Promise<void> => {
-    if ((await statusOf(nodes, node, signTimeoutMs)) !== "absent") return;
+  const leave = async (node: NodeAddress): Promise<void> => {
+    if ((await statusOf(nodes, node, lostNodeMs)) !== "absent") return;
     const { configuration, configurationIndex } = placed;
     await nodes.prepare(node, { ...node, ...inIdentity(shards), regions, configuration, configurationIndex });
     await nodes.start(node);
@@ -133,8 +133,8 @@ export async function leaveSigns(
   const lastId = Math.max(placed.configuration.nextId - 1, ...added.map(({ id }) => id));
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
-    ...former.map(sign),
-    tryBootstrapRecord(nodes, shard, { shards, lastId }, signTimeoutMs),
+    ...former.map(leave),
+    tryBootstrapRecord(nodes, shard, { shards, lastId }, lostNodeMs),
   ]);
 }
 

@@ -113,7 +113,7 @@ describe("a connection that is dead", () => {
     expect((await next).value?.json).toBe(0);
   });
 
-  it("is left for another one: an event stream without signs of life", async () => {
+  it("is left for another one: an event stream without keep-alives", async () => {
     const server = new FakeServer({ WebSocket: null });
     server.events = ({ signal }) => stream(signal, [new TextEncoder().encode("retry: 500\n\n")]);
     const next = tailOf(server)[Symbol.asyncIterator]().next();

@@ -146,12 +146,12 @@ describe("what is done to a log", () => {
     await send("PUT", "watched", { ttl_s: 3 });
     const headers = { Accept: "text/event-stream" };
     const response = await fetch(new URL("/v1/logs/watched/records", cluster.url), { headers });
-    let signs = 0;
+    let keepAlives = 0;
     // Leaving the loop cuts the connection.
     for await (const chunk of response.body ?? []) {
-      if (new TextDecoder().decode(chunk).startsWith(":") && ++signs === 3) break;
+      if (new TextDecoder().decode(chunk).startsWith(":") && ++keepAlives === 3) break;
     }
-    expect(signs).toBe(3);
+    expect(keepAlives).toBe(3);
     expect((await send("HEAD", "watched")).status).toBe(200);
     await eventually(async () => (await send("HEAD", "watched")).status).toBe(404);
   });

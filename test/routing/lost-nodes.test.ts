@@ -81,7 +81,7 @@ describe.each([
     expect(Math.max(...status.mock.calls.map(([to]) => to.id))).toBe(6);
   });
 
-  test("a new Worker finds it through a sign that was never started", async () => {
+  test("a new Worker finds it through a tombstone that was never started", async () => {
     wipe(shard);
     vi.spyOn(nodes, "start").mockImplementation(
       async (to) => to.id <= 3 || nodes.fleet.node(`${shard}/${to.id}`).start(),

@@ -33,7 +33,7 @@ const fencingToken = "answer";
 const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
 
 /**
- * One answer in a log of its own. Each value is a piece, or `null`: the writer's sign of life. The log is closed when the
+ * One answer in a log of its own. Each value is a piece, or `null`: the writer's keep-alive. The log is closed when the
  * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
  */
 export class Answer {
@@ -127,7 +127,7 @@ interface Timing {
   readonly patienceMs: number;
 }
 
-/** Appends the pieces of an answer in batches, and signs of life while there are no pieces. Its methods never throw. */
+/** Appends the pieces of an answer in batches, and keep-alives while there are no pieces. Its methods never throw. */
 export class Writer {
   readonly #answer: Answer;
   readonly #lost = new AbortController();
@@ -139,7 +139,7 @@ export class Writer {
   #hasFailed = false;
 
   constructor(answer: Answer, { lingerMs, silenceMs, patienceMs }: Timing) {
-    // Every second beat without a piece writes a sign of life. So the longest silence is two beats.
+    // Every second beat without a piece writes a keep-alive. So the longest silence is two beats.
     const beatMs = silenceMs / 8;
     this.#answer = answer;
     this.#producer = answer.log.producer({ lingerMs, fencingToken, signal: this.#lost.signal });

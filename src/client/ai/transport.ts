@@ -60,7 +60,7 @@ export function resumableTransport<Class extends new (options: never) => object>
   });
 }
 
-/** A connection without bytes for this long is lost, ms. The server passes on the writer's signs of life. */
+/** A connection without bytes for this long is lost, ms. The server passes on the writer's keep-alives. */
 const stallMs = 60_000;
 /** A viewer gives up after this many connections in a row without a new event. That takes about a minute if they fail at once. */
 const attemptsMax = 30;

@@ -58,19 +58,19 @@ export function count(number: number, what: string): string {
  * reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.
  */
 export function visible(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, signOf);
+  return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }
 
 /** As `visible`, for lines: tabs and line ends stay. */
 export function visibleLines(text: string): string {
-  return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, signOf);
+  return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }
 
 /**
  * The visible form of a control character. JSON stays valid: it never has the first 32 characters unescaped, and all others
  * become `\uXXXX`.
  */
-function signOf(character: string): string {
+function symbolOf(character: string): string {
   const code = character.charCodeAt(0);
   return code < 0x20 ? `^${String.fromCharCode(code + 0x40)}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }

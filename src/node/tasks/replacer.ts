@@ -83,7 +83,7 @@ export class Replacer {
     });
   }
 
-  /** A new Worker knows only the first nodes. Those that were replaced and are empty must name the members: see `leaveSigns`. */
+  /** A new Worker knows only the first nodes. Those that were replaced and are empty must name the members: see `leaveTombstones`. */
   #leaveTombstones(): void {
     const { raft, identity } = this.#parts;
     this.#owesTombstones = false;

@@ -30,7 +30,7 @@ export function isUtf8(bytes: Uint8Array): boolean {
  * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which
  * takes up to a hundred times the memory of its text. A batch within its limits has fewer such characters.
  */
-const signsMax = BATCH_BYTES_MAX;
+const delimitersMax = BATCH_BYTES_MAX;
 
 /**
  * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem `invalid-body`, also if the
@@ -41,7 +41,7 @@ export function parseJson(
   called = "The body",
   members: Readonly<Record<string, number>> = {},
 ): unknown {
-  if (text.length > signsMax && signsIn(text) > signsMax)
+  if (text.length > delimitersMax && delimitersIn(text) > delimitersMax)
     throw new Problem("invalid-body", `${called} has too many values.`, { members });
   try {
     return JSON.parse(text);
@@ -52,15 +52,15 @@ export function parseJson(
 }
 
 /** About how many values and names a text of JSON has. */
-export function signsIn(text: string): number {
-  let signs = 0;
+export function delimitersIn(text: string): number {
+  let delimiters = 0;
   let isString = false;
   for (let at = 0; at < text.length; at += 1) {
-    const sign = text.charCodeAt(at);
-    if (sign === quote) isString = !isString;
-    else if (isString && sign === backslash) at += 1;
-    else if (!isString && (sign === comma || sign === colon || sign === openArray || sign === openObject))
-      signs += 1;
+    const code = text.charCodeAt(at);
+    if (code === quote) isString = !isString;
+    else if (isString && code === backslash) at += 1;
+    else if (!isString && (code === comma || code === colon || code === openArray || code === openObject))
+      delimiters += 1;
   }
-  return signs;
+  return delimiters;
 }

@@ -1,6 +1,6 @@
 import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
-import { parseJson, signsIn } from "../http/json-text.ts";
+import { delimitersIn, parseJson } from "../http/json-text.ts";
 import { fencingToken, isLogName, logName, producerId } from "../http/parameters.ts";
 import type { Problem } from "../http/problem.ts";
 import { isProducerId } from "../http/producer-id.ts";
@@ -116,7 +116,7 @@ export function parseMessage(
 ): ClientMessage | InvalidMessage | null {
   const common = commonAppend(text, onParsed);
   if (common !== null) return common;
-  onParsed?.(signsIn(text));
+  onParsed?.(delimitersIn(text));
   const value = jsonOf(text);
   if (text.length > sessionLimits.shortCharacters && Object(value).kind !== "append") return null;
   const parsed = clientMessage.safeParse(value);

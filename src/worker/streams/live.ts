@@ -85,7 +85,7 @@ export async function serverSentEvents(
 /** How long an event stream lasts, ms. Then its reader connects again, maybe to a nearer node (§10.2). */
 export const STREAM_MS = 60_000;
 
-/** How long an event stream is silent before it sends a sign of life, ms. */
+/** How long an event stream is silent before it sends a keep-alive, ms. */
 const QUIET_MS = 15_000;
 
 /** The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the free plan. */

@@ -127,7 +127,10 @@ export class Scene {
 
   /** A random source for each client, so that none depends on the timing of others. */
   randomOf(client: string): Random {
-    const texts = [...client].reduce((hash, sign) => Math.imul(hash ^ sign.charCodeAt(0), 0x01000193), 1);
+    const texts = [...client].reduce(
+      (hash, character) => Math.imul(hash ^ character.charCodeAt(0), 0x01000193),
+      1,
+    );
     return new Random(texts ^ this.plan.seed);
   }
 

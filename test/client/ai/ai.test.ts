@@ -22,7 +22,7 @@ beforeAll(() => {
 
 const stopped = { type: "abort" };
 const broken = { type: "error", errorText: "The answer broke off." };
-/** A writer with this option writes no sign of life during a test. To a reader with `hasty` it is dead. */
+/** A writer with this option writes no keep-alive during a test. To a reader with `hasty` it is dead. */
 const mute = { silence: "1h" } as const;
 const hasty = { silence: 200 };
 

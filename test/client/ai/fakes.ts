@@ -35,7 +35,7 @@ export class FakeModel<Piece> {
   }
 }
 
-/** The values of a log's records, without signs of life. */
+/** The values of a log's records, without keep-alives. */
 export async function piecesIn(client: Timberline, log: string): Promise<unknown[]> {
   const { records } = await client.log(log).page();
   return records.map(({ json }) => json).filter((json) => json !== null);

@@ -121,9 +121,9 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "give up for good",
   },
   {
-    name: "split: a sign takes part in consensus",
+    name: "split: a tombstone takes part in consensus",
     file: "src/node/node.ts",
-    original: "stored && isSign(stored.identity) ? asRemoved(stored) : stored",
+    original: "stored && isTombstone(stored.identity) ? asRemoved(stored) : stored",
     fault: "stored",
     tests: "test/routing/lost-nodes.test.ts",
     named: "makes no majority",

@@ -80,12 +80,12 @@ export class Operator {
     return true;
   }
 
-  /** Does what `leaveSigns` does: it sets up each first node that is no member and has no storage. */
-  #leaveSigns(shard: string, regions: readonly string[], placed: Placed): void {
-    for (const sign of regions.map((_, place) => this.#network.machine(shard, place + 1))) {
-      if (isMember(placed.configuration, sign.id) || sign.status !== null) continue;
-      this.#world.marks.count("reached: a sign was left");
-      sign.hire(this.#identity(shard, sign.id, regions, placed));
+  /** Does what `leaveTombstones` does: it sets up each first node that is no member and has no storage. */
+  #leaveTombstones(shard: string, regions: readonly string[], placed: Placed): void {
+    for (const tombstone of regions.map((_, place) => this.#network.machine(shard, place + 1))) {
+      if (isMember(placed.configuration, tombstone.id) || tombstone.status !== null) continue;
+      this.#world.marks.count("reached: a tombstone was left");
+      tombstone.hire(this.#identity(shard, tombstone.id, regions, placed));
     }
   }
 
@@ -111,7 +111,7 @@ export class Operator {
     const remove = length < 3 || (length === 3 && adds && random.chance(0.1)) ? [] : [old];
     const add = adds ? [{ id: this.#hire(leader.status), region: "weur" }] : [];
     if (!adds) this.#shrunk.add(leader.shard);
-    this.#leaveSigns(leader.shard, identity.regions, leader.status);
+    this.#leaveTombstones(leader.shard, identity.regions, leader.status);
     this.#ask(leader, { kind: "members", change: { add, remove, expectedIndex: configurationIndex } });
   }
 

@@ -65,7 +65,7 @@ export class Turnover {
   }
 
   /**
-   * Strikes nodes that were removed, and signs. Their objects can be called again afterwards. A shard is spared while
+   * Strikes nodes that were removed, and tombstones. Their objects can be called again afterwards. A shard is spared while
    * a new node pulls from it: if all its sources are gone, such a node never hears of a cancellation.
    */
   #wipeFormer(): void {

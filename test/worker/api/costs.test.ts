@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
 import { withDispatchers } from "../../dispatcher/dispatchers.ts";
 
-/** What a text may be full of: signs that expressions and loops look for, and pieces of what the API takes. */
+/** What a text may be full of: characters that expressions and loops look for, and pieces of what the API takes. */
 const runs = [
   ...["/", "[", "{", '"', "\\", " ", "%", "0", "a", ".", ",", ";", "=", "-", "*", "\n", "\r"],
   ...["a/", "a,", "a=", "[]", '\\"', " charset=", "%0A"],
@@ -33,7 +33,7 @@ async function leastTimeOf(act: Act, length: number): Promise<number> {
 }
 
 /**
- * Whether a text takes longer than its two halves, and these longer than its eight eighths: two and four times, if each sign looks at all
+ * Whether a text takes longer than its two halves, and these longer than its eight eighths: two and four times, if each character looks at all
  * others. One comparison is not enough, because the runtime gets slower by a step at some length. Most texts take so little that this
  * needs no closer look.
  */
@@ -49,7 +49,7 @@ async function costsTooMuch(act: Act, length: number): Promise<boolean> {
   return whole >= noticeableMs && whole > 1.4 * halves && halves > 2 * eighths;
 }
 
-test("an expression that looks at each pair of signs is noticed", async () => {
+test("an expression that looks at each pair of characters is noticed", async () => {
   const act: Act = (length) => /\/+$/.test(full("/", length));
   await expect.poll(() => costsTooMuch(act, lengths.url)).toBe(true);
 });

@@ -234,7 +234,7 @@ describe("server-sent events", () => {
     expect(await api.head("f")).toMatchObject({ status: 404 });
   });
 
-  test("end after a minute, with signs of life in between", async () => {
+  test("end after a minute, with keep-alives in between", async () => {
     const api = await withStream(json);
     await api.put("a", json);
     const { text } = await api.get("a", `?offset=now${sse}`);

@@ -5,7 +5,7 @@ import { nodeIds, shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
-import { leaveSigns, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
+import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { assertWithin } from "../../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
@@ -122,7 +122,7 @@ async function attempt(
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const exact = api.roster.exact(shard);
   const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
-  await leaveSigns(call.nodes, exact, before, add);
+  await leaveTombstones(call.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };
 }

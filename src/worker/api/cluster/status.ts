@@ -79,7 +79,7 @@ function stateOf(surveyed: Surveyed): Omit<ShardOutput, "id"> {
 }
 
 /** The facts of a member that can show trouble. The summary of a shard has only these. */
-const signs = [
+const healthFacts = [
   "error",
   "clock",
   "lag",
@@ -95,7 +95,7 @@ function summaryOf(surveyed: Surveyed): ShardOutput {
   const { members, ...others } = stateOf(surveyed);
   const brief = members.map(({ id, region, part, state, ...facts }) => ({
     ...{ id, region, part, state },
-    ...Object.fromEntries(signs.map((name) => [name, facts[name]])),
+    ...Object.fromEntries(healthFacts.map((name) => [name, facts[name]])),
   }));
   return { id: shardIdOf(surveyed.shard.name), ...others, members: brief };
 }

@@ -24,7 +24,7 @@ import type { ReadQuery } from "../../reading/read-parameters.ts";
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
 const longestBeatMs = 86_400_000;
 
-/** The shortest time between signs of life that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
+/** The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
 const shortestBeatMs = 1_000;
 
 /** A log to follow. */
@@ -102,7 +102,7 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
 function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
   const { records, end } = formats.events;
   return [
-    isEmpty(page) && !page.snapshot ? utf8.encode(signOfLife) : records(ONLY_TAIL, page).message,
+    isEmpty(page) && !page.snapshot ? utf8.encode(keepAliveComment) : records(ONLY_TAIL, page).message,
     caughtUp,
     isEnd(page) && end(ONLY_TAIL, { kind: "closed" }, page),
   ].filter((event) => event instanceof Uint8Array);
@@ -193,7 +193,7 @@ function lastEventId({ c, query }: Paged): PageStart | null {
   throw invalidParameter(part, name, "must be the id of an event");
 }
 
-/** An event stream sends a sign of life after a silence of between this time and twice this time, ms. */
+/** An event stream sends a keep-alive after a silence of between this time and twice this time, ms. */
 const SILENCE_MS = 15_000;
 
 const reconnectAfterMs = 500;
@@ -201,7 +201,7 @@ const utf8 = new TextEncoder();
 
 const preamble = (firstId: number | null): string =>
   `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
-const signOfLife = ": nothing yet\n\n";
+const keepAliveComment = ": nothing yet\n\n";
 
 /** The socket of a node, as its client uses it. */
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
@@ -213,7 +213,7 @@ interface Beat {
 }
 
 interface EventOptions {
-  /** The silence after which a sign of life is due, ms. */
+  /** The silence after which a keep-alive is due, ms. */
   readonly silenceMs: number;
   /** The time between two pings of the node, ms. The stream ends if they get no answer. */
   readonly pingMs: number;
@@ -309,9 +309,9 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#taken = 0;
   }
 
-  /** A reader that does not read needs no sign of life. */
+  /** A reader that does not read needs no keep-alive. */
   #breakSilence(): void {
-    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(signOfLife));
+    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(keepAliveComment));
     this.#isSilent = true;
     this.#wake();
   }

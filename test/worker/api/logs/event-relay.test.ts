@@ -52,7 +52,7 @@ describe("an event stream", () => {
     expect(socket.sent).toHaveLength(1);
   });
 
-  test("gives signs of life in silence, one at a time", async () => {
+  test("gives keep-alives in silence, one at a time", async () => {
     await next();
     vi.advanceTimersByTime(1_000);
     socket.say("a");
