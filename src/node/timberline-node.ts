@@ -1,7 +1,7 @@
 import type { Host } from "./host.ts";
 import type { Node } from "./node.ts";
 import { NodeObject } from "./object/durable-object.ts";
-import type { SocketFace } from "./object/socket-face.ts";
+import type { SocketHandler } from "./object/socket-handler.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 
 const tailOptions: FanOutOptions = {
@@ -21,7 +21,7 @@ export class TimberlineNode extends NodeObject {
     node: Node,
     host: Host,
     guard: (run: () => void) => void,
-  ): Promise<SocketFace> {
+  ): Promise<SocketHandler> {
     const { Sockets } = await import("./sessions/sockets.ts");
     return new Sockets({
       state: this.ctx,

@@ -33,11 +33,11 @@ it("after any requests to the two APIs, both show the same as a simple model of 
       for (const operation of operations) await step(model, place, operation);
       for (const log of model.logs.values()) {
         if (log.deleted) continue;
-        for (const face of ["native", "stream"] as const)
-          expect({ face, log: log.name, shows: await show(place, face, log.name) }).toEqual({
-            face,
+        for (const api of ["native", "stream"] as const)
+          expect({ api, log: log.name, shows: await show(place, api, log.name) }).toEqual({
+            api,
             log: log.name,
-            shows: shown(face, log),
+            shows: shown(api, log),
           });
       }
     }),

@@ -119,7 +119,7 @@ export class Model {
         return { status: 200 };
       case "close":
         log.closed = true;
-        return { status: operation.face === "native" ? 200 : 204 };
+        return { status: operation.api === "native" ? 200 : 204 };
       case "delete":
         log.deleted = true;
         return { status: 204 };
@@ -130,7 +130,7 @@ export class Model {
 /** Whether it is a native append that expects no earlier records. */
 function mayCreate(operation: Operation): boolean {
   if (operation.kind === "append") return operation.expectedSeq !== "wrong";
-  return operation.kind === "produce" && operation.face === "native" && operation.seq === 0;
+  return operation.kind === "produce" && operation.api === "native" && operation.seq === 0;
 }
 
 const recordsOf = (type: string, texts: readonly string[]): ModelRecord[] =>
@@ -166,12 +166,12 @@ function appendToStream(
   return { status: 204 };
 }
 
-function produce(log: ModelLog, { face, id, seq, text }: Extract<Operation, { kind: "produce" }>): Expected {
+function produce(log: ModelLog, { api, id, seq, text }: Extract<Operation, { kind: "produce" }>): Expected {
   const starts = log.starts.get(id) ?? [];
   const known = starts[seq];
-  if (known !== undefined) return face === "native" ? { status: 200, start: known } : { status: 204 };
+  if (known !== undefined) return api === "native" ? { status: 200, start: known } : { status: 204 };
   if (seq > starts.length || log.closed || log.type === JSON_TYPE) return { status: 409 };
   const start = add(log, recordsOf("text/plain", [text]));
   log.starts.set(id, [...starts, start]);
-  return face === "native" ? { status: 200, start } : { status: 200 };
+  return api === "native" ? { status: 200, start } : { status: 200 };
 }

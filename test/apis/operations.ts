@@ -1,6 +1,6 @@
 import fc from "fast-check";
 
-export type Face = "native" | "stream";
+export type Api = "native" | "stream";
 
 /** One request to one of the two APIs. */
 export type Operation =
@@ -30,17 +30,17 @@ export type Operation =
     }
   | {
       readonly kind: "produce";
-      readonly face: Face;
+      readonly api: Api;
       readonly name: string;
       readonly id: string;
       readonly seq: number;
       readonly text: string;
     }
   | { readonly kind: "trim"; readonly name: string; readonly before: number }
-  | { readonly kind: "close" | "delete"; readonly face: Face; readonly name: string };
+  | { readonly kind: "close" | "delete"; readonly api: Api; readonly name: string };
 
 const name = fc.constantFrom("a", "b", "c");
-const face = fc.constantFrom<Face>("native", "stream");
+const api = fc.constantFrom<Api>("native", "stream");
 const type = fc.constantFrom("text/plain", "application/json");
 const text = fc.string({ unit: "grapheme", minLength: 1, maxLength: 12 }).filter((it) => it.isWellFormed());
 const rarely = fc.nat(9).map((it) => it === 0);
@@ -72,12 +72,12 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("produce"), face, name, text },
+      ...{ kind: fc.constant("produce"), api, name, text },
       ...{ id: fc.constantFrom("p", "q"), seq: fc.nat(2) },
     }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("trim"), name, before: fc.nat(12) }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("close", "delete", "delete"), face, name }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("close", "delete", "delete"), api, name }) },
 );
 
 export const anyOperations: fc.Arbitrary<readonly Operation[]> = fc.array(anyOperation, {

@@ -1,5 +1,5 @@
 import type { ModelLog } from "./model.ts";
-import type { Face, Operation } from "./operations.ts";
+import type { Api, Operation } from "./operations.ts";
 
 /** The addresses of the two APIs, and the prefix of every name. */
 export interface Place {
@@ -49,11 +49,11 @@ export function send(place: Place, operation: Operation, tail: number, anchor: n
     case "trim":
       return postJson(toNative(place, name, "/trim"), { before: operation.before });
     case "close":
-      return operation.face === "native"
+      return operation.api === "native"
         ? fetch(toNative(place, name, "/close"), { method: "POST" })
         : fetch(toStream(place, name), { method: "POST", headers: { "Stream-Closed": "true" } });
     case "delete": {
-      const at = operation.face === "native" ? toNative(place, name) : toStream(place, name);
+      const at = operation.api === "native" ? toNative(place, name) : toStream(place, name);
       return fetch(at, { method: "DELETE" });
     }
   }
@@ -78,7 +78,7 @@ function append(
 
 function produce(
   place: Place,
-  { face, name, id, seq, text }: Extract<Operation, { kind: "produce" }>,
+  { api, name, id, seq, text }: Extract<Operation, { kind: "produce" }>,
 ): Promise<Response> {
   const headers = {
     "Content-Type": "text/plain",
@@ -86,7 +86,7 @@ function produce(
     "Producer-Epoch": "0",
     "Producer-Seq": String(seq),
   };
-  const url = face === "native" ? toNative(place, name, "/records") : toStream(place, name);
+  const url = api === "native" ? toNative(place, name, "/records") : toStream(place, name);
   return fetch(url, { method: "POST", headers, body: text });
 }
 
@@ -101,14 +101,14 @@ interface NativePage {
 }
 
 /** What an API returns for a log from its earliest record on; if it returns no log, the status as a number. */
-export async function show(place: Place, face: Face, name: string): Promise<unknown> {
-  const url = face === "native" ? toNative(place, name, "/records") : toStream(place, name, "?offset=-1");
+export async function show(place: Place, api: Api, name: string): Promise<unknown> {
+  const url = api === "native" ? toNative(place, name, "/records") : toStream(place, name, "?offset=-1");
   const response = await fetch(url);
   if (response.status !== 200) {
     await response.arrayBuffer();
     return response.status;
   }
-  if (face === "stream")
+  if (api === "stream")
     return {
       body: await response.text(),
       next: response.headers.get("Stream-Next-Offset"),
@@ -119,10 +119,10 @@ export async function show(place: Place, face: Face, name: string): Promise<unkn
 }
 
 /** What an API should return for a log. */
-export function shown(face: Face, { records, earliest, type, closed }: ModelLog): unknown {
+export function shown(api: Api, { records, earliest, type, closed }: ModelLog): unknown {
   const left = records.slice(earliest);
   const tail = records.length;
-  if (face === "native") return { records: left.map(({ text }, at) => [earliest + at, text]), tail };
+  if (api === "native") return { records: left.map(({ text }, at) => [earliest + at, text]), tail };
   const bytes = left.map(({ text, isJson }) => (isJson ? JSON.stringify(text) : text));
   const body = type === "application/json" ? `[${bytes.join(",")}]` : bytes.join("");
   return { body, next: offsetOf(tail), closed };

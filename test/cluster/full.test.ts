@@ -41,7 +41,7 @@ test("a full cluster refuses records and logs, serves all else, and takes record
   const count = await fill("first");
   expect(count).toBeGreaterThan(20);
 
-  // What would grow is refused, in every face.
+  // What would grow is refused, in every interface.
   const { url } = cluster;
   expect(await append("second")).toMatchObject(full);
   expect(await send(url, "PUT", "/v1/logs/third")).toMatchObject(full);

@@ -76,17 +76,17 @@ describe("a webhook", () => {
     expect(verify(null, signed, key, Buffer.from(signature, "base64url"))).toBe(true);
   });
 
-  test("hears of what is appended by either face", async () => {
+  test("hears of what is appended by either API", async () => {
     receiver.reactions.push(done);
-    await subscribe("faces");
-    await send("PUT", "faces/a", [{ n: 1 }]);
-    await vi.waitFor(async () => expect(await ackedOf("faces")).toEqual({ "faces/a": token(1) }), patience);
-    await send("POST", "faces/a", [{ n: 2 }, { n: 3 }]);
-    await vi.waitFor(async () => expect(await ackedOf("faces")).toEqual({ "faces/a": token(3) }), patience);
-    await createLog(cluster.url, "faces%2Fb");
-    await appendText(cluster.url, "faces%2Fb", "text", { id: "p", seq: 0 });
+    await subscribe("apis");
+    await send("PUT", "apis/a", [{ n: 1 }]);
+    await vi.waitFor(async () => expect(await ackedOf("apis")).toEqual({ "apis/a": token(1) }), patience);
+    await send("POST", "apis/a", [{ n: 2 }, { n: 3 }]);
+    await vi.waitFor(async () => expect(await ackedOf("apis")).toEqual({ "apis/a": token(3) }), patience);
+    await createLog(cluster.url, "apis%2Fb");
+    await appendText(cluster.url, "apis%2Fb", "text", { id: "p", seq: 0 });
     await vi.waitFor(
-      async () => expect(await ackedOf("faces")).toEqual({ "faces/a": token(3), "faces/b": token(1) }),
+      async () => expect(await ackedOf("apis")).toEqual({ "apis/a": token(3), "apis/b": token(1) }),
       patience,
     );
   });

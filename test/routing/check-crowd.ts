@@ -21,9 +21,9 @@ await runProgram(USAGE, async () => {
   });
   const followers = integerOption("followers", values.followers, 1, 100_000);
   const records = integerOption("records", values.records, 1, 10_000);
-  const face = values.streams ? "streams" : "native";
+  const protocol = values.streams ? "streams" : "native";
   for (const isCached of [false, true]) {
-    const reads = await readsOfCrowd({ followers, records, face, isCached });
+    const reads = await readsOfCrowd({ followers, records, protocol, isCached });
     console.log(
       `${isCached ? "with" : "without"} the cache: ${reads.toLocaleString("en")} requests at the nodes`,
     );

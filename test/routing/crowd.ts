@@ -63,7 +63,7 @@ const polls = {
 export interface Crowd {
   readonly followers: number;
   readonly records: number;
-  readonly face: keyof typeof polls;
+  readonly protocol: keyof typeof polls;
   readonly isCached: boolean;
 }
 
@@ -71,14 +71,14 @@ export interface Crowd {
  * Simulated followers poll one log through the real Worker. A record comes each half second, when all of them wait. Returns how
  * many reads reached a node. Throws unless each follower gets each record, alone and in order.
  */
-export async function readsOfCrowd({ followers, records, face, isCached }: Crowd): Promise<number> {
+export async function readsOfCrowd({ followers, records, protocol, isCached }: Crowd): Promise<number> {
   const nodes = new WaitingNodes();
   const world = { nodes: () => nodes, now: () => nodes.clock, random: () => 0.5, sleep: async () => {} };
   const env = { LOCAL: "on" };
   const [app, execution] = [createWholeApp(createApi(world)), withCache(world, env)];
   const send = async (path: string, init?: RequestInit) =>
     app.fetch(new Request(`http://localhost/v1/${path}`, init), env, execution);
-  const { path, nextOf, cached } = polls[face];
+  const { path, nextOf, cached } = polls[protocol];
   const poll = async (seq: number): Promise<void> => {
     const answer = await send(path(seq) + (isCached ? cached : ""));
     const text = await answer.text();
@@ -87,7 +87,7 @@ export async function readsOfCrowd({ followers, records, face, isCached }: Crowd
   const headers = { "Content-Type": "text/plain" };
   await send("stream/a", { method: "PUT", headers });
   // The first read loads its route.
-  await send(face === "native" ? "logs/a/records" : "stream/a");
+  await send(protocol === "native" ? "logs/a/records" : "stream/a");
   nodes.reads = 0;
   for (let seq = 0; seq < records; seq += 1) {
     const polled = Promise.all(Array.from({ length: followers }, () => poll(seq)));

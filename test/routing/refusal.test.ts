@@ -11,7 +11,7 @@ const shownGap = { expected_producer_seq: 1, received_producer_seq: 3 };
 const gone = { earliest: 5, tail: 9 };
 const lost = { ...gone, closed: true };
 
-/** Most are also seen where they come about; some are of what only another face asks for. */
+/** Most are also seen where they come about; some are of what only another API asks for. */
 test.each([
   [404, "log-not-found", {}, {}],
   [410, "log-gone", {}, {}],

@@ -89,12 +89,12 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
     ["events", records, { Accept: "text/event-stream" }],
     ["bell", `${records}&wait=5000`, { Accept: "application/json" }],
     ["bell", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],
-  ])("gets its %s in the log's shard, with an index of that shard: %s", async (face, path, headers) => {
+  ])("gets its %s in the log's shard, with an index of that shard: %s", async (kind, path, headers) => {
     const index = Number((await api.read(log)).headers.get("Timberline-Index"));
     const socket = await opened(path, headers);
     expect(socket).toMatchObject({
       shard: "main~8",
-      opening: { face, cluster: "main", position: { minIndex: index } },
+      opening: { kind, cluster: "main", position: { minIndex: index } },
     });
     expect(socket?.opening).not.toHaveProperty("slot");
   });

@@ -20,7 +20,7 @@ export class Client extends Conversation {
   }
 
   static async open(cluster: TestCluster, id: number, parts: Partial<SocketOpening> = {}): Promise<Client> {
-    const opening = { face: "session", cluster: "main", grant: everything, protocol: null } as const;
+    const opening = { kind: "session", cluster: "main", grant: everything, protocol: null } as const;
     const text = encodeOpening({ ...opening, position: null, ...parts });
     const { status, webSocket } = await openSocket(cluster.nodes, cluster.member(id), text, 5_000);
     if (status !== 101 || webSocket === null) throw new Error(`the node answered ${status}`);
@@ -29,7 +29,7 @@ export class Client extends Conversation {
 
   /** A socket that follows one log. */
   static follow(cluster: TestCluster, id: number, position: TailPosition): Promise<Client> {
-    return Client.open(cluster, id, { face: "tail", grant: { ...everything, actions: [] }, position });
+    return Client.open(cluster, id, { kind: "tail", grant: { ...everything, actions: [] }, position });
   }
 
   close(): void {

@@ -158,7 +158,7 @@ describe("a node", () => {
   it("counts a socket that it has closed until the client closes it too, also after an eviction", async () => {
     const { cluster, follower } = await started();
     const grant = { ...everything, expiresAt: 1 };
-    const opening = { face: "session", cluster: "main", grant, tenant: "a" } as const;
+    const opening = { kind: "session", cluster: "main", grant, tenant: "a" } as const;
     const text = encodeOpening({ ...opening, protocol: null, position: null });
     const { webSocket } = await openSocket(cluster.nodes, cluster.member(follower), text, 5_000);
     webSocket?.accept({ allowHalfOpen: true });
@@ -228,7 +228,7 @@ describe("a node", () => {
 
   it("that belongs to no cluster takes no socket, and writes nothing", async () => {
     const cluster = new TestCluster(1);
-    const opening = { face: "session", cluster: "main", grant: everything } as const;
+    const opening = { kind: "session", cluster: "main", grant: everything } as const;
     const text = encodeOpening({ ...opening, protocol: null, position: null });
     expect((await openSocket(cluster.nodes, cluster.member(1), text, 5_000)).status).toBe(404);
     const tables = ({ storage }: DurableObjectState) =>
@@ -238,7 +238,7 @@ describe("a node", () => {
 
   it("agrees on the sub-protocol that it is told", async () => {
     const { cluster, leader } = await started();
-    const opening = { face: "session", cluster: "main", grant: everything, position: null } as const;
+    const opening = { kind: "session", cluster: "main", grant: everything, position: null } as const;
     const text = encodeOpening({ ...opening, protocol: "timberline.v1" });
     const { headers, webSocket } = await openSocket(cluster.nodes, cluster.member(leader), text, 5_000);
     expect(headers.get("Sec-WebSocket-Protocol")).toBe("timberline.v1");

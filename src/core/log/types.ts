@@ -186,7 +186,7 @@ export interface Batch {
  * 3. the client in `client/appending.ts`, and the command line in `tools/cli/commands/append.ts`;
  * 4. if they need it: the producer (`client/backlog.ts`), the page (`dashboard/logs/append-form.tsx`) and Durable Streams
  *    (`worker/streams/append-to-stream.ts`). The service binding takes the client's options by itself;
- * 5. a row in `docs/reference/faces.md`. `npm run reference` writes the rest of the docs.
+ * 5. a row in `docs/reference/interfaces.md`. `npm run reference` writes the rest of the docs.
  */
 export interface AppendCommand extends Batch {
   readonly kind: "append";

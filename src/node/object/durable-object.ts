@@ -24,7 +24,7 @@ import type { Storage } from "../storage/contract.ts";
 import { Ballast, type Database, isFullError } from "../storage/database.ts";
 import { SqliteStorage } from "../storage/sqlite.ts";
 import { ObjectHost } from "./object-host.ts";
-import type { SocketFace } from "./socket-face.ts";
+import type { SocketHandler } from "./socket-handler.ts";
 
 /**
  * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's maintenance, setting
@@ -66,9 +66,9 @@ export interface NodeEnv extends NodeVars {
 export abstract class NodeObject extends DurableObject<NodeEnv> {
   readonly #alarm: Alarm;
   readonly #node: Node;
-  readonly #openSockets: () => Promise<SocketFace>;
-  #opening: Promise<SocketFace> | null = null;
-  #sockets: SocketFace | null = null;
+  readonly #openSockets: () => Promise<SocketHandler>;
+  #opening: Promise<SocketHandler> | null = null;
+  #sockets: SocketHandler | null = null;
   readonly #host: ObjectHost;
   /** Set between the discovery of damage and the end of this instance. */
   #isEnding = false;
@@ -104,7 +104,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     this.#host = host;
     this.#openSockets = () => this.openSockets(this.#node, host, (run) => this.#guard(run));
     // These sockets outlived the object's memory. Events must wait until they are served again.
-    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#socketFace());
+    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#socketHandler());
   }
 
   /** Opens what serves the node's sockets. `guard` wraps what enters the node. */
@@ -112,7 +112,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     node: Node,
     host: Host,
     guard: (run: () => void) => void,
-  ): Promise<SocketFace>;
+  ): Promise<SocketHandler>;
 
   /** Where this node keeps its state. */
   protected openStorage(): Storage {
@@ -204,12 +204,12 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   async #accept(request: Request): Promise<Response> {
-    const sockets = await this.#socketFace();
+    const sockets = await this.#socketHandler();
     return this.#run(() => sockets.open(request));
   }
 
   /** Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster without that code. */
-  async #socketFace(): Promise<SocketFace> {
+  async #socketHandler(): Promise<SocketHandler> {
     this.#opening ??= this.#openSockets();
     this.#sockets = await this.#opening;
     return this.#sockets;

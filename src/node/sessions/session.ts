@@ -102,15 +102,15 @@ export class Session implements TailHome {
     this.#wire = wire;
     this.#node = node;
     this.#fixed = fixed;
-    const { grant, face, tenant = "" } = fixed;
+    const { grant, kind, tenant = "" } = fixed;
     this.tenant = tenant;
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
-    this.isBell = face === "bell";
+    this.isBell = kind === "bell";
     const mayAppend = allows(grant, "append", grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);
     this.#appends = new AppendQueue(this.#asked, node.lastCall);
-    this.format = formats[face];
+    this.format = formats[kind];
     this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
   }
@@ -118,10 +118,10 @@ export class Session implements TailHome {
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
-    if (this.#fixed.face === "session") this.#wire.send(welcomeText);
+    if (this.#fixed.kind === "session") this.#wire.send(welcomeText);
     const [only] = this.#tails.saved();
     if (only === undefined) return;
-    if (this.#fixed.face === "tail") this.#wire.send(tailingText(only.id, only));
+    if (this.#fixed.kind === "tail") this.#wire.send(tailingText(only.id, only));
     const { caughtUp } = this.format;
     if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
   }
@@ -169,7 +169,7 @@ export class Session implements TailHome {
   ended(tail: SessionTail, why: TailEnd): void {
     this.#tails.end(tail.id);
     this.save();
-    if (this.#fixed.face !== "session") this.close(closeCodes[why.kind], why.kind);
+    if (this.#fixed.kind !== "session") this.close(closeCodes[why.kind], why.kind);
   }
 
   #read(text: string): void {

@@ -14,7 +14,7 @@ import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
-import type { SocketFace } from "../object/socket-face.ts";
+import type { SocketHandler } from "../object/socket-handler.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
@@ -56,7 +56,7 @@ interface SocketParts {
 }
 
 /** The sessions at one node, each with a socket that outlives the memory of the object (hibernation). */
-export class Sockets implements SocketFace, SessionNode {
+export class Sockets implements SocketHandler, SessionNode {
   readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
   readonly tailPlaces = new PermitPool(TAILS_MAX);

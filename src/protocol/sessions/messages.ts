@@ -3,7 +3,7 @@ import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from 
 import type { Page } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
 import type { TailEnd, TailPosition } from "./protocol.ts";
-import { type Face, sessionLimits } from "./protocol.ts";
+import { type SocketKind, sessionLimits } from "./protocol.ts";
 
 /** The first message of a session: the limits for its client. */
 export const welcomeText = textOf({
@@ -92,7 +92,7 @@ const bellFormat: TailFormat = {
   end: (_tail, { kind }) => (kind === "moved" ? kind : null),
 };
 
-export const formats: Readonly<Record<Face, TailFormat>> = {
+export const formats: Readonly<Record<SocketKind, TailFormat>> = {
   session: messageFormat,
   tail: messageFormat,
   events: eventFormat,

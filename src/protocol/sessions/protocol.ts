@@ -52,11 +52,11 @@ export const closeCodes = {
  * The purpose of a socket. `session`: appends and tails. `tail`: one tail of a client. `events`: one tail that the Worker
  * turns into server-sent events. `bell`: one tail that only tells the Worker of news.
  */
-export type Face = "session" | "tail" | "events" | "bell";
+export type SocketKind = "session" | "tail" | "events" | "bell";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
 export interface SocketTerms extends Omit<Carried, "slot"> {
-  readonly face: Face;
+  readonly kind: SocketKind;
   /** The name of the cluster, as problems have it. */
   readonly cluster: string;
   /** Only for a session that an alias has led to its shard: the name that the client chose, and the alias's slot. */
@@ -89,7 +89,7 @@ export interface SessionState extends SocketTerms {
 export const ONLY_TAIL = 0;
 
 /** The tenant that a socket's unread bytes count for. None for a bell: the Worker reads its one word at once. */
-export const readerOf = ({ face, tenant = "" }: SocketTerms): string => (face === "bell" ? "" : tenant);
+export const readerOf = ({ kind, tenant = "" }: SocketTerms): string => (kind === "bell" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

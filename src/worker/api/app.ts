@@ -8,8 +8,8 @@ import { hideQueryToken } from "../auth/credential.ts";
 import { Admission } from "../http/admission.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { finishBody } from "../http/body.ts";
-import { crossOrigin, methodsAt, nativeFace } from "../http/cross-origin.ts";
-import { FaceRouter, LazyApp } from "../http/lazy-app.ts";
+import { crossOrigin, methodsAt, nativeCors } from "../http/cross-origin.ts";
+import { ApiRouter, LazyApp } from "../http/lazy-app.ts";
 import { routesIn } from "../http/lazy-routes.ts";
 import { guardSiteLogin, refuseForeignPages } from "../http/origins.ts";
 import { settleAccount } from "../http/payer.ts";
@@ -77,8 +77,8 @@ const modules = [
 
 /** The native HTTP API. The Durable Streams API adds its routes to this app. */
 export function createApp(api: Api): LazyApp {
-  const app = new LazyApp({ getPath: pathBelowMount, router: new FaceRouter() });
-  const nativeRules = crossOrigin(app, nativeFace);
+  const app = new LazyApp({ getPath: pathBelowMount, router: new ApiRouter() });
+  const nativeRules = crossOrigin(app, nativeCors);
   const { admit } = new Admission(api);
   const shared: MiddlewareHandler<AppEnv> = (c, next) => {
     c.set("admit", admit);

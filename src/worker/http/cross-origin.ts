@@ -8,7 +8,7 @@ import { type Origins, originsOf } from "./origins.ts";
 const MAX_AGE_S = 86_400;
 
 /** The headers that pages of other origins may send to one of the two APIs, and read from its answers. */
-export interface OpenFace {
+export interface CorsPolicy {
   readonly allowHeaders: readonly string[];
   readonly exposeHeaders: readonly string[];
   /** The allowed origins if `CORS_ORIGINS` is not set; null: none. */
@@ -32,7 +32,7 @@ export const requestHeaders: readonly string[] = [
 /** Headers of problems, in both APIs. */
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
-export const nativeFace: OpenFace = {
+export const nativeCors: CorsPolicy = {
   allowHeaders: [...requestHeaders, "If-Match", "MCP-Protocol-Version", "Mcp-Method", "Mcp-Name"],
   exposeHeaders: [
     ...problemHeaders,
@@ -46,7 +46,7 @@ export const nativeFace: OpenFace = {
  * problems too, and a preflight is answered at once. Tokens are in headers, never in cookies, so credentials are not
  * allowed. Throws the problem `misconfigured`.
  */
-export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandler<AppEnv> {
+export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHandler<AppEnv> {
   // A path without a route allows all methods, so that a page can read its 404.
   const takenAt = (path: string): string[] => {
     const taken = methodsAt(app, path);
@@ -56,8 +56,8 @@ export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandle
     const allow = cors({
       origin: origins === "*" ? origins : [...origins],
       allowMethods: (_, { req }) => takenAt(req.path),
-      allowHeaders: [...face.allowHeaders],
-      exposeHeaders: [...face.exposeHeaders],
+      allowHeaders: [...policy.allowHeaders],
+      exposeHeaders: [...policy.exposeHeaders],
       maxAge: MAX_AGE_S,
     });
     const preflight = await allow(c, next);
@@ -67,7 +67,7 @@ export function crossOrigin(app: Hono<AppEnv>, face: OpenFace): MiddlewareHandle
     return preflight;
   };
   return (c, next) => {
-    const origins = originsOf(c.env) ?? face.originsByDefault;
+    const origins = originsOf(c.env) ?? policy.originsByDefault;
     // Browsers do not apply CORS to WebSockets, and the answer that opens a WebSocket must not be changed.
     if (origins === null || c.req.header("Upgrade") !== undefined) return next();
     return shared(c, next, origins);

@@ -71,8 +71,8 @@ export class LazyApp extends Hono<AppEnv> {
  * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given these, it would
  * refuse all routes. So it gets only the other routes.
  */
-export class FaceRouter<T> implements Router<T> {
-  readonly name = "FaceRouter";
+export class ApiRouter<T> implements Router<T> {
+  readonly name = "ApiRouter";
   readonly #all = new TrieRouter<T>();
   readonly #native = new RegExpRouter<T>();
 

@@ -95,7 +95,7 @@ function nullIfLost(error: unknown): null {
 export async function openBell(ctx: RequestContext, log: string, after: FoundPage): Promise<Bell | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, expiresAt: null };
-  const opening = { face: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
+  const opening = { kind: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
   const socket = (await openSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const ringing = new AbortController();

@@ -5,7 +5,7 @@ import { prefixOf } from "../../protocol/platform/env.ts";
 import { problemCode } from "../../protocol/subscriptions/refusal.ts";
 import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { crossOrigin, type OpenFace, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
+import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import type { LazyApp } from "../http/lazy-app.ts";
 import { routesIn } from "../http/lazy-routes.ts";
 import { headerDocs } from "./header-docs.ts";
@@ -55,7 +55,7 @@ const secure: MiddlewareHandler = async (c, next) => {
  * (§6, §7) come first, because their paths would be stream paths otherwise.
  */
 export function streamRoutes(app: LazyApp, api: Api): void {
-  const shared = crossOrigin(app, streamsFace);
+  const shared = crossOrigin(app, streamsCors);
   app.use("/v1/stream/*", secure, shared);
   const reserved = "/v1/stream/__ds/*";
   app.on("ALL", reserved, protocolErrors);
@@ -68,7 +68,7 @@ export function streamRoutes(app: LazyApp, api: Api): void {
 }
 
 /** The protocol allows all pages, unless the operator names origins. */
-const streamsFace: OpenFace = {
+const streamsCors: CorsPolicy = {
   allowHeaders: [
     ...requestHeaders,
     "Stream-Closed",

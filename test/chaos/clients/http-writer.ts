@@ -3,8 +3,8 @@ import type { Random } from "../../simulation/world/random.ts";
 import { type Append, type Attempt, isStored } from "../history.ts";
 import type { WriterPlan } from "../world/plan.ts";
 import type { Scene } from "../world/scene.ts";
+import { type Api, nativeApi, streamsApi } from "./apis.ts";
 import { BEYOND, drawBatches } from "./batches.ts";
-import { type Face, nativeFace, streamsFace } from "./faces.ts";
 import { attemptOf } from "./refusals.ts";
 
 const retryMs = 50;
@@ -17,13 +17,13 @@ export class HttpWriter {
   readonly #scene: Scene;
   readonly #plan: WriterPlan;
   readonly #random: Random;
-  readonly #face: Face;
+  readonly #api: Api;
 
   constructor(scene: Scene, plan: WriterPlan) {
     this.#scene = scene;
     this.#plan = plan;
     this.#random = scene.randomOf(plan.name);
-    this.#face = plan.form === "stream" ? streamsFace : nativeFace;
+    this.#api = plan.form === "stream" ? streamsApi : nativeApi;
   }
 
   /** With `isDone`, it only makes load until that is true: it waits for no fault, and its batches bring no fault nearer. */
@@ -34,10 +34,10 @@ export class HttpWriter {
       if (this.#scene.over.aborted || isDone?.()) return;
       const thinkMs = this.#random.between(0, this.#plan.thinkMsMax);
       await (isDone ? setTimeout(thinkMs) : this.#scene.pause(thinkMs));
-      const doom = append.isDoomed ? this.#face.doom(this.#plan.name, BEYOND) : { query: "", headers: {} };
+      const doom = append.isDoomed ? this.#api.doom(this.#plan.name, BEYOND) : { query: "", headers: {} };
       const producer = append.isNumbered ? producerHeaders(this.#plan.name, seq++) : {};
       const request = {
-        url: new URL(`${this.#face.path(append.log)}${doom.query}`, line.url),
+        url: new URL(`${this.#api.path(append.log)}${doom.query}`, line.url),
         headers: { ...producer, ...doom.headers },
       };
       await this.#append(append, request);
@@ -56,14 +56,14 @@ export class HttpWriter {
   }
 
   async #attempt({ records }: Append, { url, headers }: Request): Promise<Attempt> {
-    const { body, type } = this.#face.body(records, this.#plan.log.kind);
+    const { body, type } = this.#api.body(records, this.#plan.log.kind);
     const signal = this.#scene.patience();
     try {
       const init = { method: "POST", headers: { "Content-Type": type, ...headers }, body, signal };
       const response = await fetch(url, init);
       const text = await response.text();
       if (response.ok)
-        return { kind: "acknowledged", start: this.#face.start(response, text, records.length) };
+        return { kind: "acknowledged", start: this.#api.start(response, text, records.length) };
       const attempt = attemptOf(JSON.parse(text));
       this.#scene.say(() => `${this.#plan.name}: ${response.status} ${text.slice(0, 120)}`);
       return attempt;

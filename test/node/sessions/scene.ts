@@ -123,7 +123,7 @@ export class Place implements SessionNode {
 
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
-    const state = { face: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
+    const state = { kind: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
     wire.count = (message) => this.unread.send(wire.buffer, readerOf(state), message);
     const session = new Session(wire, this, state);
     this.guard(() => session.begin());

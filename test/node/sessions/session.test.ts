@@ -410,7 +410,7 @@ describe("a token", () => {
       grant: { ...grant, actions: [] },
       tails: (wire.saved?.tails ?? []).map((saved) => ({ ...saved, id: 0 })),
     };
-    const [tails, events] = [place.open({ face: "tail", ...only }), place.open({ face: "events", ...only })];
+    const [tails, events] = [place.open({ kind: "tail", ...only }), place.open({ kind: "events", ...only })];
     place.pass(60_000);
     asks.session.message(JSON.stringify(append(0)));
     place.run(appendTo("a"));
@@ -597,7 +597,7 @@ describe("a socket that is one tail", () => {
   const grant = { ...everything, actions: [], prefix: "a" };
 
   test("is confirmed, delivers, and takes credit", async () => {
-    open({ face: "tail", grant, tails: only(1) });
+    open({ kind: "tail", grant, tails: only(1) });
     place.run(appendTo("a"));
     place.run(appendTo("a"));
     place.pass();
@@ -610,7 +610,7 @@ describe("a socket that is one tail", () => {
   });
 
   test("does nothing else", async () => {
-    open({ face: "tail", grant, tails: only() });
+    open({ kind: "tail", grant, tails: only() });
     await say(append(0), tail(1));
     expect(problems()).toEqual(["/problems/forbidden", "/problems/forbidden"]);
   });
@@ -621,7 +621,7 @@ describe("a socket that is one tail", () => {
       ["deleted", () => place.run({ kind: "delete", name: "a" })],
     ];
     for (const [kind, happens] of ends) {
-      open({ face: "tail", grant, tails: only() });
+      open({ kind: "tail", grant, tails: only() });
       happens();
       expect(wire.said.at(-1)).toEqual({ kind, tail: 0, next: 0 });
       expect(wire.closed).toEqual({ code: kind === "closed" ? 1000 : 4002, reason: kind });
@@ -629,14 +629,14 @@ describe("a socket that is one tail", () => {
   });
 
   test("says where to go on where it was slow", async () => {
-    open({ face: "tail", grant, tails: only(1) });
+    open({ kind: "tail", grant, tails: only(1) });
     for (const _ of [1, 2, 3]) {
       place.run(appendTo("a"));
       place.pass(6_000);
     }
     expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 0, resume: 1 });
     expect(wire.closed).toEqual({ code: 4000, reason: "dropped" });
-    open({ face: "tail", grant, tails: only(0) });
+    open({ kind: "tail", grant, tails: only(0) });
     place.run(appendTo("a", { count: 3 }));
     place.run({ kind: "trim", name: "a", before: 2 });
     await say({ kind: "credit", tail: 0, bytes: 1 });
@@ -645,7 +645,7 @@ describe("a socket that is one tail", () => {
   });
 
   test("for events says it so", async () => {
-    open({ face: "events", grant, tails: only(1) });
+    open({ kind: "events", grant, tails: only(1) });
     expect(wire.said.shift()).toBe('event: caught-up\ndata: {"next":0}\n\n');
     place.run(appendTo("a", { count: 2 }));
     place.run({ kind: "close", name: "a", producer: null });

@@ -170,12 +170,12 @@ test("a tail that moves before its snapshot is sent finds the snapshot in the ne
 
 describe("a socket that slept through a split", () => {
   /** The socket of a tail of `high`, at a node that has lost its memory. */
-  async function woken(face: "session" | "tail" | "events" | "bell"): Promise<Station> {
+  async function woken(kind: "session" | "tail" | "events" | "bell"): Promise<Station> {
     const before = new Station(fleet, "main/3");
     await before.request(tail(high));
     split();
     fleet.restart("main/3");
-    return new Station(fleet, "main/3", { ...before.wire.saved, face });
+    return new Station(fleet, "main/3", { ...before.wire.saved, kind });
   }
 
   test("of a session ends the moved tail, and stays open", async () => {
@@ -190,8 +190,8 @@ describe("a socket that slept through a split", () => {
     ["tail", ['{"kind":"moved","tail":0,"next":0}']],
     ["events", []],
     ["bell", ["moved"]],
-  ] as const)("of the kind %s is closed with 1012", async (face, last) => {
-    const socket = await woken(face);
+  ] as const)("of the kind %s is closed with 1012", async (kind, last) => {
+    const socket = await woken(kind);
     const sent: unknown[] = [];
     socket.wire.send = (message) => sent.push(message);
     await socket.until(() => socket.wire.closed !== null);

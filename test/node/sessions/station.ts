@@ -28,7 +28,7 @@ export class Station implements SessionNode {
     this.#name = name;
     this.tails = new FanOut(() => fleet.node(name).replica, fleet.host(name), tailOptions);
     this.unread = new Unread(fleet.host(name), () => false);
-    const state = { face: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
+    const state = { kind: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
     this.#session = new Session(this.wire, this, state);
   }
 

@@ -14,7 +14,7 @@ const served = (vars: Vars = secured): Harness => withDispatchers(vars).harness;
 const pathOf = (route: string): string =>
   route.replaceAll(/:(\w+)(\{.+?\})?/g, (_, name) => (name === "id" ? "1" : "a"));
 
-/** Each route of all faces, as method and path. */
+/** Each route of all APIs, as method and path. */
 const routes = new Harness().routes
   .filter(({ method }) => method !== "ALL")
   .map(({ method, path }): [string, string] => [method.toUpperCase(), pathOf(path)]);
@@ -47,7 +47,7 @@ function expectShared(answer: Answered): void {
   expect(answer.headers.has("Access-Control-Allow-Credentials")).toBe(false);
 }
 
-test("the routes are those of all faces", () => {
+test("the routes are those of all APIs", () => {
   const sample = ["/v1/logs/a/records", "/v1/cluster", "/v1/stream/a", "/openapi.json", "/metrics"];
   expect(paths).toEqual(expect.arrayContaining(sample));
 });
@@ -99,7 +99,7 @@ describe.each(paths)("with CORS_ORIGINS, %s", (path) => {
 describe("without CORS_ORIGINS", () => {
   const native = routes.filter(([, path]) => !path.includes("/stream/"));
 
-  test("the native face is for no page", async () => {
+  test("the native API is for no page", async () => {
     const api = served({ ADMIN_TOKEN: "t" });
     for (const [method, path] of native) {
       const answers = [

@@ -130,7 +130,7 @@ export class Harness {
     return this.append(log, JSON.stringify({ records }));
   }
 
-  /** What only another face asks for, at the leader of `main`. */
+  /** What only another API asks for, at the leader of `main`. */
   async command(command: Command): Promise<Answer> {
     const options = { timeoutMs: 1_000, mayHandOn: true, knownIndex: toIndex(0) };
     const node = { shard: "main", id: this.nodes.leaders.get("main") ?? 1, region: "wnam" };

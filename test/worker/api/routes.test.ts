@@ -100,9 +100,9 @@ describe("problems", () => {
 
   test("are each tested", async () => {
     const folder = join(import.meta.dirname, "../..");
-    const tests = ["worker/api", "worker/http", "routing", "node/sessions"].flatMap((face) =>
-      readdirSync(join(folder, face), { recursive: true, encoding: "utf8" }).map((file) =>
-        join(folder, face, file),
+    const tests = ["worker/api", "worker/http", "routing", "node/sessions"].flatMap((layer) =>
+      readdirSync(join(folder, layer), { recursive: true, encoding: "utf8" }).map((file) =>
+        join(folder, layer, file),
       ),
     );
     const text = tests

@@ -92,8 +92,8 @@ beforeEach(async () => {
 
 test.each(["native", "streams"] as const)(
   "a crowd of %s followers costs the nodes what one does",
-  async (face) => {
-    const crowd = { face, followers: 50, records: 5 };
+  async (protocol) => {
+    const crowd = { protocol, followers: 50, records: 5 };
     expect(await readsOfCrowd({ ...crowd, isCached: false })).toBe(500);
     expect(await readsOfCrowd({ ...crowd, isCached: true })).toBe(10);
   },

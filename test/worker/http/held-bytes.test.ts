@@ -58,7 +58,7 @@ const page = "/v1/logs/a/records?limit=1";
 const longRead = "/v1/logs/a/records?limit=20000";
 const liveEvents = "/v1/stream/a?offset=-1&live=sse";
 
-const faces: readonly (readonly [string, string, Headers])[] = [
+const reads: readonly (readonly [string, string, Headers])[] = [
   ["a page of JSON", page, {}],
   ["a page of NDJSON", page, { Accept: "application/x-ndjson" }],
   ["a raw record", page, { Accept: "application/octet-stream" }],
@@ -69,7 +69,7 @@ const faces: readonly (readonly [string, string, Headers])[] = [
   ["live=sse", liveEvents, {}],
 ];
 
-describe.each(faces)("%s", (_, path, accept) => {
+describe.each(reads)("%s", (_, path, accept) => {
   const read = (api: Harness, token: Headers) => api.send("GET", path, { headers: { ...token, ...accept } });
 
   test("is the same for a tenant as for the admin, but only the tenant pays for its bytes", async () => {

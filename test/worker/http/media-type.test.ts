@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Streams } from "../streams/streams.ts";
 
-/** Both faces have the same logs: a type that one of them takes is one that the other takes, too. */
+/** Both APIs have the same logs: a type that one of them takes is one that the other takes, too. */
 describe("the media type of a log", () => {
   const longest = `a/${"x".repeat(253)}`;
 
@@ -13,7 +13,7 @@ describe("the media type of a log", () => {
     ["text", false],
     ["text/", false],
     ["té/xt", false],
-  ])("%s is taken by both faces, or by none: %s", async (type, isTaken) => {
+  ])("%s is taken by both APIs, or by none: %s", async (type, isTaken) => {
     const api = new Streams();
     const native = await api.sendJson("PUT", "/v1/logs/native", { content_type: type });
     const stream = await api.put("stream", { "Content-Type": type });

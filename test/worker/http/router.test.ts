@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { Result } from "hono/router";
 import { TrieRouter } from "hono/router/trie-router";
 import { expect, test } from "vitest";
-import { FaceRouter } from "../../../src/worker/http/lazy-app.ts";
+import { ApiRouter } from "../../../src/worker/http/lazy-app.ts";
 import { Harness } from "../api/harness.ts";
 
 const { routes } = new Harness();
@@ -29,7 +29,7 @@ function passed([handlers, stash]: Result<string>): unknown {
 }
 
 test("each request passes the routes that a router of all patterns finds for it", () => {
-  const router = new FaceRouter<string>();
+  const router = new ApiRouter<string>();
   const ofAll = new TrieRouter<string>();
   routes.forEach(({ method, path: pattern }, at) => {
     for (const one of [router, ofAll]) one.add(method, pattern, `${at}: ${method} ${pattern}`);

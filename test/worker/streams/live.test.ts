@@ -129,7 +129,7 @@ describe.each([
     const api = await withStream();
     expect(await waitsOf(api)).toEqual([0]);
     expect(api.nodes.sockets).toMatchObject([
-      { opening: { face: "bell", position: { next: 1 } }, socket: { closed: 1000 } },
+      { opening: { kind: "bell", position: { next: 1 } }, socket: { closed: 1000 } },
     ]);
   });
 

@@ -5,7 +5,7 @@ import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { nullIfProblem, Problem } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import { caughtUpAfter, formats, pongText } from "../../../protocol/sessions/messages.ts";
-import { type Face, ONLY_TAIL, positionAt, TAIL_CREDIT } from "../../../protocol/sessions/protocol.ts";
+import { ONLY_TAIL, positionAt, type SocketKind, TAIL_CREDIT } from "../../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import { isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
@@ -170,7 +170,7 @@ function renewals({ c, ctx, log, query }: Followed, state: Settings): readonly B
 async function open(
   { ctx, log, reader, expiresAt }: Followed,
   first: FoundPage,
-  face: Face,
+  kind: SocketKind,
   protocol: string | null,
 ): Promise<Response> {
   // The socket may only read this log.
@@ -178,7 +178,7 @@ async function open(
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
   const call = ctx.call.place === null ? ctx.call : reader.atSameNode(ctx.call);
-  return openSocket({ ...ctx, call, shard: reader.shard }, { face, grant, protocol, position });
+  return openSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */

@@ -39,7 +39,7 @@ export const openSession = route({
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
     const { shard, alias: slot } = await holderOf(ctx, log);
     const terms = log === null || slot === null ? {} : { alias: { log, slot } };
-    return openSocket({ ...ctx, shard }, { face: "session", grant, protocol, position: null, ...terms });
+    return openSocket({ ...ctx, shard }, { kind: "session", grant, protocol, position: null, ...terms });
   },
 });
 

@@ -37,7 +37,7 @@ describe("what editors and other systems add to JSON", () => {
     expect(await api.append("a", `${body}{"data":"x"}`, headers)).toMatchObject(problem(413, "too-large"));
   });
 
-  test("a byte-order mark before a JSON body is ignored in all faces", async () => {
+  test("a byte-order mark before a JSON body is ignored in all interfaces", async () => {
     const json = { "Content-Type": "application/json" };
     const send = (method: string, path: string, body: string) =>
       api.send(method, path, { body: mark + body, headers: json });

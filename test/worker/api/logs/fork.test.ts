@@ -105,7 +105,7 @@ describe("a fork is refused", () => {
   });
 });
 
-describe.each(["native", "Durable Streams"])("the token for a fork in the %s API", (face) => {
+describe.each(["native", "Durable Streams"])("the token for a fork in the %s API", (kind) => {
   const JWT_SECRET = "a-secret";
   const bearer = async (actions: readonly string[], prefix: string) => ({
     Authorization: `Bearer ${await sign({ actions, prefix }, JWT_SECRET, "HS256")}`,
@@ -125,7 +125,7 @@ describe.each(["native", "Durable Streams"])("the token for a fork in the %s API
     for (const log of ["mine", "theirs"]) await guarded.send("PUT", `/v1/logs/${log}`, admin);
     const headers = await bearer(actions, "mine");
     const answer =
-      face === "native"
+      kind === "native"
         ? await guarded.sendJson("PUT", "/v1/logs/mine-fork", { fork: { source } }, headers)
         : await guarded.send("PUT", "/v1/stream/mine-fork", {
             headers: { ...headers, "Stream-Forked-From": `/v1/stream/${source}` },

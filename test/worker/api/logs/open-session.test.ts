@@ -23,7 +23,7 @@ describe("a session", () => {
   test("is opened at a node, which is told what its client may do", async () => {
     const response = await open("/v1/sessions", { "Sec-WebSocket-Protocol": "other, timberline.v1" });
     expect(response.status).toBe(101);
-    const opening = { face: "session", cluster: "main", grant: everything, position: null };
+    const opening = { kind: "session", cluster: "main", grant: everything, position: null };
     expect(api.nodes.sockets).toMatchObject([{ opening: { ...opening, protocol: "timberline.v1" } }]);
   });
 
@@ -171,7 +171,7 @@ describe("a tail over a WebSocket", () => {
       minIndex: 2,
       stalledAt: null,
     });
-    expect(api.nodes.sockets[0]?.opening).toMatchObject({ face: "tail", cluster: "main" });
+    expect(api.nodes.sockets[0]?.opening).toMatchObject({ kind: "tail", cluster: "main" });
   });
 
   test("that can't begin is refused before it is a WebSocket", async () => {
@@ -209,7 +209,7 @@ describe("events", () => {
     expect([response.status, response.headers.get("Content-Type")]).toEqual([200, "text/event-stream"]);
     expect(response.headers.get("Timberline-Tail")).toBe("2");
     const [opened] = api.nodes.sockets;
-    expect(opened?.opening).toMatchObject({ face: "events", protocol: null, position: { next: 1 } });
+    expect(opened?.opening).toMatchObject({ kind: "events", protocol: null, position: { next: 1 } });
     opened?.socket.say("id: 2\n\n");
     opened?.socket.end();
     expect(await response.text()).toBe("retry: 500\n\nid: 2\n\n");

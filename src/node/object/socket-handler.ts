@@ -1,5 +1,5 @@
 /** Serves the WebSockets of a node's object. An exception drops the object. */
-export interface SocketFace {
+export interface SocketHandler {
   /** Accepts a WebSocket (101), or answers why not. */
   open(request: Request): Response;
   message(socket: WebSocket, message: string | ArrayBuffer): void;

@@ -3,7 +3,7 @@ import type { LogKind } from "../world/plan.ts";
 import { recordOf } from "./record-of.ts";
 
 /** The form of an append over HTTP. */
-export interface Face {
+export interface Api {
   path(log: string): string;
   body(records: readonly string[], kind: LogKind): { readonly body: string; readonly type: string };
   /** A condition that can't hold. */
@@ -15,7 +15,7 @@ export interface Face {
   start(response: Response, text: string, count: number): number;
 }
 
-export const nativeFace: Face = {
+export const nativeApi: Api = {
   path: (log) => `/v1/logs/${encodeURIComponent(log)}/records`,
   body: (records, kind) => ({
     body: JSON.stringify({
@@ -29,7 +29,7 @@ export const nativeFace: Face = {
 
 const types = { json: "application/json", text: "text/plain", plain: "application/octet-stream" };
 
-export const streamsFace: Face = {
+export const streamsApi: Api = {
   path: (log) => `/v1/stream/${log}`,
   body: (records, kind) => ({
     body: kind === "json" ? JSON.stringify(records) : records.join(""),
