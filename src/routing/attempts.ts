@@ -86,7 +86,7 @@ export class Attempts {
   #limit: AccountLimit | undefined;
   #hasMetEmpty = false;
   #hasBootstrapped = false;
-  #hasSurveyed = false;
+  #hasChecked = false;
   /** Whether these attempts are made because another call is slow. */
   readonly isHedge: boolean;
 
@@ -130,10 +130,10 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /** Whether to survey the shard. True only once, when as many attempts have failed as it has members, and one of them was empty. */
-  takeSurvey(members: number): boolean {
-    if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasSurveyed) return false;
-    this.#hasSurveyed = true;
+  /** Whether to check the shard's status. True only once, when as many attempts have failed as it has members, and one of them was empty. */
+  takeStatusCheck(members: number): boolean {
+    if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasChecked) return false;
+    this.#hasChecked = true;
     return true;
   }
 

@@ -8,7 +8,7 @@ import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
 import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";
-import { membersFound, type Survey, statusOf, survey, tryBootstrapRecord } from "./survey.ts";
+import { membersFound, type ShardStatus, shardStatus, statusOf, tryBootstrapRecord } from "./shard-status.ts";
 import type { Nodes } from "./world.ts";
 
 /**
@@ -44,7 +44,7 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
 
 /** Returns how many shards the cluster has. That may differ from the configured number. */
 async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<number> {
-  const seen = await survey(nodes, wanted.members, timeoutMs);
+  const seen = await shardStatus(nodes, wanted.members, timeoutMs);
   const shards = shardsSeen(seen) ?? wanted.shards;
   const shard = { ...wanted, shards };
   const present = membersFound(seen, shard);
@@ -74,10 +74,10 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<nu
 }
 
 /** How many shards the cluster has, as its nodes say. Null: none has an identity. */
-const shardsSeen = ({ statuses: [status] }: Survey): number | null =>
+const shardsSeen = ({ statuses: [status] }: ShardStatus): number | null =>
   status === undefined ? null : (status.identity.shards ?? 1);
 
-function phaseOf({ found }: Survey, id: NodeId): Status["phase"] | null {
+function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
   const answer = found.get(id);
   return typeof answer === "object" ? answer.phase : null;
 }

@@ -63,7 +63,7 @@ export class HedgedCalls<T> {
 /** The time between two probes of a silent node or region, ms. */
 const probeEveryMs = 1_000;
 /** How long all members of a shard must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
-const surveyMs = 5_000;
+const statusCheckMs = 5_000;
 
 /** What shows that a node is at work. Times are in ms. */
 interface Service {
@@ -95,8 +95,8 @@ export class SilentNodes {
   readonly #probeAt = new Map<string, number>();
   /** Nodes that knew no leader when last asked. One that has missed its removal never finds one. */
   readonly #leaderless = new Set<string>();
-  /** When the next survey is due, for each shard whose members are all silent or know no leader. */
-  readonly #surveyAt = new Map<string, number>();
+  /** When the next status check is due, for each shard whose members are all silent or know no leader. */
+  readonly #statusCheckAt = new Map<string, number>();
   readonly #services = new Map<string, Service>();
   readonly #failed = new Set<string>();
 
@@ -198,15 +198,15 @@ export class SilentNodes {
     return true;
   }
 
-  /** Whether to survey a shard. True once in `surveyMs`, while all its members are silent or know no leader. */
-  takeSurvey({ name, members }: Shard, now: number): boolean {
+  /** Whether to check a shard's status. True once in `statusCheckMs`, while all its members are silent or know no leader. */
+  takeStatusCheck({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
-      this.#surveyAt.delete(name);
+      this.#statusCheckAt.delete(name);
       return false;
     }
-    const at = this.#surveyAt.get(name);
+    const at = this.#statusCheckAt.get(name);
     if (at !== undefined && now < at) return false;
-    this.#surveyAt.set(name, now + surveyMs);
+    this.#statusCheckAt.set(name, now + statusCheckMs);
     return at !== undefined;
   }
 

@@ -22,11 +22,11 @@ import {
   nodesSeenBy,
   type Others,
   orElse,
-  type Survey,
+  type ShardStatus,
   search,
-  survey,
+  shardStatus,
   tryBootstrapRecord,
-} from "./survey.ts";
+} from "./shard-status.ts";
 import { LeaderHints, type Roster, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
@@ -135,18 +135,18 @@ export class NodeCalls {
   }
 
   /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
-  takeSurvey(shard: Shard): boolean {
-    return this.silent.takeSurvey(this.roster.present(shard), this.world.now());
+  takeStatusCheck(shard: Shard): boolean {
+    return this.silent.takeStatusCheck(this.roster.present(shard), this.world.now());
   }
 
-  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or surveys the shard. */
+  /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or checks the shard's status. */
   async pause(call: Call, shard: Shard, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later shard is created only if a node has told the number of shards. A wrong `SHARDS` would give slots a second owner.
     const mayCreate = firstSlotOf(shard.name) === 0 || this.roster.shards(shard) !== null;
     if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, shard, attempts);
-    if (!attempts.takeSurvey(this.roster.present(shard).members.length)) return attempts.pause(isNamed);
-    const { emptiness } = await this.survey(call, shard, attempts.leftMs() / 2);
+    if (!attempts.takeStatusCheck(this.roster.present(shard).members.length)) return attempts.pause(isNamed);
+    const { emptiness } = await this.status(call, shard, attempts.leftMs() / 2);
     if (emptiness === "lost") throw attempts.problem(shardLost(shard.name));
   }
 
@@ -164,15 +164,15 @@ export class NodeCalls {
   }
 
   /**
-   * Asks the members of a shard for their status, as `survey` does, and learns newer members. Without a leader and its majority, it
+   * Asks the members of a shard for their status, as `shardStatus` does, and learns newer members. Without a leader and its majority, it
    * also asks the first nodes and those that the bootstrap record names. If one is empty then, it searches the shard.
    */
-  async survey(
+  async status(
     call: Call,
     shard: Shard,
     timeoutMs: number,
     heard?: (status: Status) => void,
-  ): Promise<Survey> {
+  ): Promise<ShardStatus> {
     const until = this.world.now() + timeoutMs;
     // Each answer counts at once, because a search may not end in time.
     const learn = (status: Status): void => {
@@ -187,7 +187,7 @@ export class NodeCalls {
       const record = await tryBootstrapRecord(call.nodes, shard, null, (until - this.world.now()) / 2);
       await ask([...shard.members, ...nodesSeenBy(record, shard)], until - this.world.now());
     };
-    const seen = await survey(call.nodes, members, timeoutMs, learn, others, call.graceMs);
+    const seen = await shardStatus(call.nodes, members, timeoutMs, learn, others, call.graceMs);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a shard that is only planned must be empty.
     if (shard.isSplitOff && !this.roster.shards(shard)?.some(({ name }) => name === shard.name)) return seen;

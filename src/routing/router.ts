@@ -49,7 +49,7 @@ export class Router extends NodeCalls {
     const attempts = new Attempts(this.world, call, shard.name);
     const isServed =
       needsNoLeader(build()) && this.roster.present(shard).members.some((one) => !this.silent.has(one));
-    if (!isServed && this.takeSurvey(shard)) await this.survey(call, shard, attempts.leftMs() / 2);
+    if (!isServed && this.takeStatusCheck(shard)) await this.status(call, shard, attempts.leftMs() / 2);
     this.probe(call, shard);
     const { answer, node } = await this.toAny(call, shard, attempts, build);
     return { ...answer, node: node.id };

@@ -57,7 +57,7 @@ export class LeaderCall<R extends LeaderRequest> {
   async send(): Promise<DoneAnswer<R>> {
     const [router, call, shard, attempts] = [this.#router, this.#call, this.#shard, this.#attempts];
     const { hints, world } = router;
-    if (router.takeSurvey(shard)) await router.survey(call, shard, attempts.leftMs() / 2);
+    if (router.takeStatusCheck(shard)) await router.status(call, shard, attempts.leftMs() / 2);
     router.probe(call, shard);
     let target = hints.first(this.#present, () => router.order(call, this.#present));
     for (;;) {

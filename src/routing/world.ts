@@ -35,7 +35,7 @@ export interface Call {
   readonly carried?: Carried;
   /** The pages that it gets count here. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
-  /** How long a request for the status waits for the last nodes: see `survey`. Absent: until the deadline. */
+  /** How long a request for the status waits for the last nodes: see `shardStatus`. Absent: until the deadline. */
   readonly graceMs?: number;
   /** Set if its command may have happened in another shard, before a split. */
   readonly mayHaveHappened?: true;

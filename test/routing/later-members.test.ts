@@ -153,7 +153,7 @@ test("a new isolate is served, although the first node that it asks is empty and
   expect((await whileHanging(5_000, () => nodes.isolate().read(low))).status).toBe(200);
 });
 
-test("a local read waits for no survey while a member answers", async () => {
+test("a local read waits for no status check while a member answers", async () => {
   nodes.loseMajority();
   await api.read(low);
   await api.read(low);
@@ -172,7 +172,7 @@ test("while all members are silent, requests read the bootstrap record once in f
   expect(bootstrapRecord).toHaveBeenCalledTimes(2);
 });
 
-test("nodes that only the bootstrap record names get no more than the rest of a survey's time", async () => {
+test("nodes that only the bootstrap record names get no more than the rest of a status check's time", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { router } = createApi({ ...nodes.world, now: Date.now });
@@ -180,7 +180,7 @@ test("nodes that only the bootstrap record names get no more than the rest of a 
   vi.spyOn(nodes, "status").mockReturnValue(new Promise(() => {}));
   const call = { nodes: nodes as unknown as Nodes } as Call;
   const ended = vi.fn();
-  void router.survey(call, shardOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
+  void router.status(call, shardOf("main", ["weur", "enam", "apac"], 1), 1_000).then(ended);
   await vi.advanceTimersByTimeAsync(1_000);
   expect([...(ended.mock.lastCall?.[0].found.keys() ?? [])]).toEqual([1, 2, 3, 4]);
 });

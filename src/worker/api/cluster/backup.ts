@@ -11,8 +11,8 @@ import { binary, queryWith, route } from "../../http/api-route.ts";
 import { callOf } from "../../http/app-env.ts";
 import { streamOf } from "../../reading/page-response.ts";
 import { BackupSource } from "./backup-source.ts";
+import { reachShard } from "./cluster-status.ts";
 import { SalvageSource } from "./salvage-source.ts";
-import { reachShard } from "./surveys.ts";
 import { shardWith } from "./survivors.ts";
 
 const backupType = "application/vnd.timberline.backup";

@@ -8,12 +8,12 @@ import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { membersFound, statusOf } from "../../../routing/survey.ts";
+import { membersFound, statusOf } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, type Route, route } from "../../http/api-route.ts";
 import { contextOf } from "../../http/app-env.ts";
 import { queryOf } from "../../http/request-parts.ts";
-import { reachShard, surveyShard } from "./surveys.ts";
+import { reachShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, ms. */
 const pollMs = 50;
@@ -95,7 +95,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     const { shard, erase } = validated(query, "query", queryOf(c));
     const ctx = await reachShard(await contextOf(c, api, TIMEOUT_MS), shard);
     if (id === "leader") await keepAwake(ctx);
-    const seen = await surveyShard(ctx);
+    const seen = await statusOfShard(ctx);
     const node = id === "leader" ? seen.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
     const member = membersFound(seen, ctx.shard).find((candidate) => candidate.id === node);
@@ -120,7 +120,7 @@ async function keepAwake(ctx: RequestContext): Promise<void> {
 /** The leader of a later term. Throws the problem `no-leader` if there is none in time. */
 async function successor(ctx: RequestContext, term: Term): Promise<Status> {
   while (leftMs(ctx) > 0) {
-    const { leader } = await surveyShard(ctx);
+    const { leader } = await statusOfShard(ctx);
     if (leader !== null && leader.currentTerm > term) return leader;
     await ctx.api.world.sleep(pollMs);
   }

@@ -12,8 +12,8 @@ import { nodeNotFound } from "../../../routing/refusal.ts";
 import { regions } from "../../../routing/regions.ts";
 import { inIdentity, NODES_MAX, type Shard } from "../../../routing/shard.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
+import { reachShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
-import { reachShard } from "./surveys.ts";
 
 const placeInput = z.strictObject({ region: z.enum(regions) });
 

@@ -5,9 +5,9 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../../routing/context.ts";
-import type { Survey } from "../../../routing/survey.ts";
+import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";
-import { reachShard } from "./surveys.ts";
+import { reachShard } from "./cluster-status.ts";
 
 export const splitOutput = z
   .object({ into: z.string().describe("The id of the new shard.") })
@@ -100,7 +100,7 @@ export const growthOutput = z.object({
 });
 
 /** What the leader says of its shard's splits. Without a leader, any member's split counts. */
-export function growthOf({ leader, statuses, configuration }: Survey): z.infer<typeof growthOutput> {
+export function growthOf({ leader, statuses, configuration }: ShardStatus): z.infer<typeof growthOutput> {
   const teller =
     leader ??
     statuses.find(({ split, identity }) => split && configuration && isMember(configuration, identity.id));

@@ -10,12 +10,12 @@ import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { dispatchersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
-import { membersFound, type Survey } from "../../../routing/survey.ts";
+import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
+import { reachShard, type ShardReport, statusOfCluster, statusOfShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
 import { unhealthyOf, unhealthyOutput } from "./subscription-health.ts";
-import { reachShard, type Surveyed, surveyShard, surveyShards } from "./surveys.ts";
 
 /** How long the answer about subscriptions may take, ms. */
 const subscriptionsMsMax = 2_000;
@@ -31,14 +31,14 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const graceMs = 1.5 * hedgeMsOf(given.call.env);
   const ctx = { ...given, call: { ...given.call, graceMs } };
   const { api, call, shard } = ctx;
-  const [surveyed, delays] = await Promise.all([
-    id === undefined ? surveyShards(ctx) : surveyOnly(ctx, id),
+  const [reports, delays] = await Promise.all([
+    id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id),
     delaysIn(dispatchersOf(call.env), shard, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
   ]);
-  const [shown] = surveyed;
+  const [shown] = reports;
   const { statuses, leader } = shown.seen;
-  const limit = surveyed.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
-  assertBootstrapped(surveyed);
+  const limit = reports.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
+  assertBootstrapped(reports);
   const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
@@ -53,17 +53,17 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
     members,
-    ...(surveyed.length > 1 && { shards: surveyed.map(summaryOf) }),
+    ...(reports.length > 1 && { shards: reports.map(summaryOf) }),
   };
 }
 
-async function surveyOnly(ctx: RequestContext, id: string): Promise<readonly [Surveyed]> {
+async function reportOfOne(ctx: RequestContext, id: string): Promise<readonly [ShardReport]> {
   const there = await reachShard(ctx, id);
-  return [{ shard: there.shard, seen: await surveyShard(there) }];
+  return [{ shard: there.shard, seen: await statusOfShard(there) }];
 }
 
-function stateOf(surveyed: Surveyed): Omit<ShardOutput, "id"> {
-  const { statuses, leader, configuration, configurationIndex } = surveyed.seen;
+function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
+  const { statuses, leader, configuration, configurationIndex } = report.seen;
   return {
     leader: leader?.identity.id ?? null,
     term: Math.max(0, ...statuses.map(({ currentTerm }) => currentTerm)),
@@ -71,10 +71,10 @@ function stateOf(surveyed: Surveyed): Omit<ShardOutput, "id"> {
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
-    ...(surveyed.seen.emptiness === "lost" && { storage_lost: true }),
-    ...growthOf(surveyed.seen),
+    ...(report.seen.emptiness === "lost" && { storage_lost: true }),
+    ...growthOf(report.seen),
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
-    members: membersSeen(surveyed),
+    members: membersSeen(report),
   };
 }
 
@@ -91,26 +91,29 @@ const healthFacts = [
   "archive_failing",
 ] as const;
 
-function summaryOf(surveyed: Surveyed): ShardOutput {
-  const { members, ...others } = stateOf(surveyed);
+function summaryOf(report: ShardReport): ShardOutput {
+  const { members, ...others } = stateOf(report);
   const brief = members.map(({ id, region, part, state, ...facts }) => ({
     ...{ id, region, part, state },
     ...Object.fromEntries(healthFacts.map((name) => [name, facts[name]])),
   }));
-  return { id: shardIdOf(surveyed.shard.name), ...others, members: brief };
+  return { id: shardIdOf(report.shard.name), ...others, members: brief };
 }
 
 /** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
-export function assertBootstrapped(surveyed: readonly [Surveyed, ...Surveyed[]]): void {
-  if (surveyed.every(({ seen }) => seen.emptiness === "new"))
-    throw new Problem("cluster-not-found", `The cluster ${surveyed[0].shard.name} is not bootstrapped yet.`);
+export function assertBootstrapped(reports: readonly [ShardReport, ...ShardReport[]]): void {
+  if (reports.every(({ seen }) => seen.emptiness === "new"))
+    throw new Problem("cluster-not-found", `The cluster ${reports[0].shard.name} is not bootstrapped yet.`);
 }
 
 /** The state of each member. */
-export const membersSeen = ({ shard, seen }: Surveyed): Member[] =>
+export const membersSeen = ({ shard, seen }: ShardReport): Member[] =>
   membersFound(seen, shard).map((member) => memberOf(member, seen));
 
-function memberOf({ id, region }: NodeAddress, { found, errors, leader, configuration }: Survey): Member {
+function memberOf(
+  { id, region }: NodeAddress,
+  { found, errors, leader, configuration }: ShardStatus,
+): Member {
   const part = configuration === null ? "voter" : partOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
   // What the leader knew of this member's log is no longer true.

@@ -5,8 +5,8 @@ import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { type Shard, shardsOf, splitOff } from "../../../routing/shard.ts";
-import type { Survey } from "../../../routing/survey.ts";
-import { countShards } from "./surveys.ts";
+import type { ShardStatus } from "../../../routing/shard-status.ts";
+import { countShards } from "./cluster-status.ts";
 
 /**
  * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
@@ -20,8 +20,8 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
   return known ?? splitOff(api.roster.exact(shard), { at: slot, regions: shard.regions });
 }
 
-const shardStatusOf = (ctx: RequestContext): Promise<Survey> =>
-  ctx.api.router.survey(ctx.call, ctx.shard, leftMs(ctx));
+const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
+  ctx.api.router.status(ctx.call, ctx.shard, leftMs(ctx));
 
 /** A node of a new shard has a log of its own only once it is born. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;

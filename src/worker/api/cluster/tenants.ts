@@ -23,7 +23,7 @@ import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
-import { countShards, surveyShards } from "./surveys.ts";
+import { countShards, statusOfCluster } from "./cluster-status.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
@@ -186,11 +186,11 @@ interface Seen {
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
 async function seenBy({ api, call, shard }: RequestContext, asksMembers: boolean): Promise<Seen> {
   const deadline = api.world.now() + seenMs;
-  const [surveyed, owners] = await Promise.all([
-    asksMembers ? surveyShards({ api, call: { ...call, deadline }, shard }) : [],
+  const [reports, owners] = await Promise.all([
+    asksMembers ? statusOfCluster({ api, call: { ...call, deadline }, shard }) : [],
     ownersIn(dispatchersOf(call.env), shard, seenMs),
   ]);
-  const statuses = surveyed.flatMap(({ seen }) => seen.statuses);
+  const statuses = reports.flatMap(({ seen }) => seen.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
 }
 

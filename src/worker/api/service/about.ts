@@ -8,11 +8,11 @@ import { isProblemName, type ProblemName, problemTable } from "../../../protocol
 import * as z from "../../../protocol/http/zod.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
 import type { Api } from "../../../routing/context.ts";
-import type { Survey } from "../../../routing/survey.ts";
+import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import type { Description, LazyApp } from "../../http/lazy-app.ts";
-import { surveyShards } from "../cluster/surveys.ts";
+import { statusOfCluster } from "../cluster/cluster-status.ts";
 
 /** The version of package.json. A test compares them. */
 export const version = "1.0.0-rc.1";
@@ -52,8 +52,8 @@ export const readyz = route({
     if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
-      const surveyed = await surveyShards(await context(readyTimeoutMs));
-      const isReady = surveyed.every(({ seen }) => hasLeader(seen));
+      const reports = await statusOfCluster(await context(readyTimeoutMs));
+      const isReady = reports.every(({ seen }) => hasLeader(seen));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);
     }
@@ -65,7 +65,7 @@ export const readyz = route({
 /**
  * Whether a majority follows the leader. A leader that has lost its majority reports itself as leader for an election timeout.
  */
-function hasLeader({ leader, configuration, found }: Survey): boolean {
+function hasLeader({ leader, configuration, found }: ShardStatus): boolean {
   if (leader === null || configuration === null) return false;
   const follows = (id: NodeId): boolean => {
     const status = found.get(id);

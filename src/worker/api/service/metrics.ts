@@ -9,9 +9,9 @@ import { ask, askShard, notOlderThan, type RequestContext } from "../../../routi
 import { dispatchersOf } from "../../../routing/jurisdiction.ts";
 import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
+import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
-import { type Surveyed, surveyShards } from "../cluster/surveys.ts";
 import { holdingsOf, withSubscriptions } from "../cluster/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
@@ -62,10 +62,10 @@ export const metrics = route({
   async handle({ c, query, context }) {
     const ctx = await context();
     const { shard: cluster } = ctx;
-    const surveyed = await surveyShards(ctx);
-    assertBootstrapped(surveyed);
+    const reports = await statusOfCluster(ctx);
+    assertBootstrapped(reports);
     const nodes =
-      nodesText(cluster, surveyed) + replacementsText(cluster, surveyed) + shardsText(cluster, surveyed);
+      nodesText(cluster, reports) + replacementsText(cluster, reports) + shardsText(cluster, reports);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await context(othersMs);
@@ -90,8 +90,8 @@ export const metrics = route({
   },
 });
 
-function nodesText(cluster: Shard, surveyed: readonly Surveyed[]): string {
-  const measured = surveyed.flatMap(({ shard, seen }) =>
+function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
+  const measured = reports.flatMap(({ shard, seen }) =>
     membersSeen({ shard, seen }).map((member) => {
       const status = seen.found.get(member.id);
       return { shard, member, ...(typeof status === "object" && status.measures) };
@@ -99,13 +99,13 @@ function nodesText(cluster: Shard, surveyed: readonly Surveyed[]): string {
   );
   return exposition("timberline_node_", nodeMetrics, measured, ({ shard, member }) => ({
     cluster: cluster.name,
-    ...(surveyed.length > 1 && { shard: shardIdOf(shard.name) }),
+    ...(reports.length > 1 && { shard: shardIdOf(shard.name) }),
     node: member.id,
     region: member.region,
   }));
 }
 
-const replacements: Metric<Surveyed> = {
+const replacements: Metric<ShardReport> = {
   type: "counter",
   name: "replacements_total",
   help: "Replacements of damaged or empty members that leaders have begun by themselves.",
@@ -113,10 +113,10 @@ const replacements: Metric<Surveyed> = {
     configuration === null ? undefined : (configuration.replacement?.count ?? 0),
 };
 
-function replacementsText({ name: cluster }: Shard, surveyed: readonly Surveyed[]): string {
-  return exposition("timberline_", [replacements], surveyed, ({ shard }) => ({
+function replacementsText({ name: cluster }: Shard, reports: readonly ShardReport[]): string {
+  return exposition("timberline_", [replacements], reports, ({ shard }) => ({
     cluster,
-    ...(surveyed.length > 1 && { shard: shardIdOf(shard.name) }),
+    ...(reports.length > 1 && { shard: shardIdOf(shard.name) }),
   }));
 }
 
@@ -136,8 +136,8 @@ const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
 ];
 
 /** A cluster with one shard has none of these metrics, until it splits or needs to. */
-function shardsText({ name: cluster }: Shard, surveyed: readonly Surveyed[]): string {
-  const shards = surveyed.map(({ shard, seen }) => ({ id: shardIdOf(shard.name), ...growthOf(seen) }));
+function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): string {
+  const shards = reports.map(({ shard, seen }) => ({ id: shardIdOf(shard.name), ...growthOf(seen) }));
   if (shards.length === 1 && !shards.some(({ split, overload }) => split ?? overload)) return "";
   return (
     exposition("timberline_", countMetrics, [shards.length], () => ({ cluster })) +

@@ -5,17 +5,17 @@ import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { type Shard, shardsOf } from "../../../routing/shard.ts";
-import { membersFound, type Survey } from "../../../routing/survey.ts";
+import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 
 /** A shard, and what its nodes report. */
-export interface Surveyed {
+export interface ShardReport {
   readonly shard: Shard;
-  readonly seen: Survey;
+  readonly seen: ShardStatus;
 }
 
-/** How often a survey asks again while nodes of a new shard are not born, and the pause before each time, ms. */
+/** How often a status check asks again while nodes of a new shard are not born, and the pause before each time, ms. */
 const birth = { asksMax: 4, pauseMs: 200 };
-/** A survey asks again only if the nodes then have this long to answer, ms. */
+/** A status check asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
 
 /** Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls `heard`. */
@@ -23,8 +23,8 @@ function askMembers(
   { api, call, shard }: RequestContext,
   timeoutMs: number,
   heard?: () => void,
-): Promise<Survey> {
-  return api.router.survey(call, shard, timeoutMs, ({ identity, cuts }) => {
+): Promise<ShardStatus> {
+  return api.router.status(call, shard, timeoutMs, ({ identity, cuts }) => {
     api.roster.learnShards(shard, identity.shards ?? 1, cuts);
     heard?.();
   });
@@ -35,7 +35,7 @@ function askMembers(
  * isolate knows. If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics
  * would say "no leader" until the next append. `heard` is called after each answer.
  */
-export async function surveyShard(ctx: RequestContext, heard?: () => void): Promise<Survey> {
+export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, call, shard } = ctx;
   let seen = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are born. That moment must not look like an outage.
@@ -54,7 +54,7 @@ export async function surveyShard(ctx: RequestContext, heard?: () => void): Prom
  * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
  * the clearing of a new shard, whose alarm may be lost.
  */
-function toWake(seen: Survey, shard: Shard): NodeAddress | undefined {
+function toWake(seen: ShardStatus, shard: Shard): NodeAddress | undefined {
   const { leader, statuses, found } = seen;
   const members = membersFound(seen, shard);
   const sleepers = members.filter(({ id }) =>
@@ -69,7 +69,7 @@ function toWake(seen: Survey, shard: Shard): NodeAddress | undefined {
 }
 
 /** Whether the leader counts the storage as full although all nodes have room. Its peers free rows in their sleep, and report that only when it wakes. */
-function hasMissedRoom({ leader, statuses }: Survey): boolean {
+function hasMissedRoom({ leader, statuses }: ShardStatus): boolean {
   const hasRoom = ({ measures }: Status): boolean =>
     measures?.storageIsExhausted === false &&
     (measures.storageBytes ?? 0) < 0.9 * (measures.storageLimitBytes ?? 0);
@@ -77,7 +77,7 @@ function hasMissedRoom({ leader, statuses }: Survey): boolean {
 }
 
 /** Whether a member of a shard that is split off has not started. */
-function hasUnborn({ statuses, configuration }: Survey): boolean {
+function hasUnborn({ statuses, configuration }: ShardStatus): boolean {
   const unborn = statuses.filter(
     ({ phase, identity, isRemoved }) => phase === "prepared" && !isRemoved && identity.origin !== undefined,
   );
@@ -85,24 +85,26 @@ function hasUnborn({ statuses, configuration }: Survey): boolean {
 }
 
 /**
- * Surveys all shards of a cluster. The survey of a shard begins as soon as any node names that shard, so that a node that hangs
+ * The status of all shards. A shard is asked as soon as any node names it, so that a node that hangs
  * takes no time from the other shards.
  */
-export async function surveyShards(ctx: RequestContext): Promise<readonly [Surveyed, ...Surveyed[]]> {
-  const begun = new Map<string, Promise<Surveyed>>();
-  const once = (shard: Shard): Promise<Surveyed> => {
-    const surveyed =
-      begun.get(shard.name) ?? surveyShard({ ...ctx, shard }, all).then((seen) => ({ shard, seen }));
-    begun.set(shard.name, surveyed);
-    return surveyed;
+export async function statusOfCluster(
+  ctx: RequestContext,
+): Promise<readonly [ShardReport, ...ShardReport[]]> {
+  const begun = new Map<string, Promise<ShardReport>>();
+  const once = (shard: Shard): Promise<ShardReport> => {
+    const report =
+      begun.get(shard.name) ?? statusOfShard({ ...ctx, shard }, all).then((seen) => ({ shard, seen }));
+    begun.set(shard.name, report);
+    return report;
   };
   const all = () => [once(ctx.shard), ...shardsKnown(ctx).slice(1).map(once)] as const;
   if (ctx.shard.shards > 1) await countShards(ctx);
   for (;;) {
     const names = String(shardsKnown(ctx).map(({ name }) => name));
-    const surveyed = await Promise.all(all());
+    const reports = await Promise.all(all());
     // The answers may have named more shards, or have shown that the configured number is wrong.
-    if (names === String(shardsKnown(ctx).map(({ name }) => name))) return surveyed;
+    if (names === String(shardsKnown(ctx).map(({ name }) => name))) return reports;
   }
 }
 

@@ -13,7 +13,7 @@ import type { Nodes } from "./world.ts";
 type Found = Status | "absent" | "unreachable";
 
 /** The status of the nodes of a shard, as far as they can be reached. */
-export interface Survey {
+export interface ShardStatus {
   readonly found: ReadonlyMap<NodeId, Found>;
   /** Why nodes are `unreachable`. */
   readonly errors: ReadonlyMap<NodeId, TransportError>;
@@ -25,29 +25,29 @@ export interface Survey {
   /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
-  /** Why all members are empty, if `Router.survey` has found that out: they were never set up, or have lost their storage. */
+  /** Why all members are empty, if `Router.status` has found that out: they were never set up, or have lost their storage. */
   readonly emptiness?: "new" | "lost";
 }
 
-/** Adds nodes to a survey that is under way, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
+/** Adds nodes to a status check that is under way, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
 export type Others = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
-  found: Survey["found"],
+  found: ShardStatus["found"],
 ) => Promise<unknown>;
 
 /**
  * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once.
  * Once a majority follows one leader, the other nodes have only `graceMs` more.
  */
-export async function survey(
+export async function shardStatus(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
   others?: Others,
   graceMs?: number,
-): Promise<Survey> {
+): Promise<ShardStatus> {
   const majority = Promise.withResolvers<void>();
   const found = new Map<NodeId, Found>();
   const errors = new Map<NodeId, TransportError>();
@@ -104,7 +104,7 @@ function overtakes(node: Status, stale: Status): boolean {
 }
 
 /** Whether a majority of a node's voters names the same leader as that node. */
-function agreesWith({ leader, configuration: { voters } }: Status, found: Survey["found"]): boolean {
+function agreesWith({ leader, configuration: { voters } }: Status, found: ShardStatus["found"]): boolean {
   const agreeing = voters
     .map((id) => found.get(id))
     .filter((it) => typeof it === "object" && it.leader === leader);
@@ -112,7 +112,7 @@ function agreesWith({ leader, configuration: { voters } }: Status, found: Survey
 }
 
 /** Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept through its own removal. */
-export function isLed(found: Survey["found"]): boolean {
+export function isLed(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
     const { voters } = one.configuration;
@@ -125,7 +125,7 @@ export function isLed(found: Survey["found"]): boolean {
 }
 
 /** Whether all members answered that they belong to no shard. A silent node that was added later may be a member too. */
-export function isEmpty({ found, configuration }: Survey): boolean {
+export function isEmpty({ found, configuration }: ShardStatus): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
   return (
@@ -134,7 +134,10 @@ export function isEmpty({ found, configuration }: Survey): boolean {
 }
 
 /** The members, learners included. If no node reports any, the members of the bootstrap. */
-export function membersFound({ configuration }: Survey, { name, members }: Shard): readonly NodeAddress[] {
+export function membersFound(
+  { configuration }: ShardStatus,
+  { name, members }: Shard,
+): readonly NodeAddress[] {
   return configuration === null ? members : addressesOf(name, configuration);
 }
 
@@ -210,14 +213,14 @@ export async function search(
   shard: Shard,
   known: readonly NodeAddress[],
   heard: (status: Status) => void,
-): Promise<{ readonly seen: Survey; readonly shards: number | null }> {
+): Promise<{ readonly seen: ShardStatus; readonly shards: number | null }> {
   const asking = tryBootstrapRecord(nodes, shard, null, searchStepMs);
   const later = asking.then((record) => nodesSeenBy(record, shard));
   const others: Others = async (ask) => ask(await later, searchStepMs);
-  let seen = await survey(nodes, [...known, ...shard.members], searchStepMs, heard, others);
+  let seen = await shardStatus(nodes, [...known, ...shard.members], searchStepMs, heard, others);
   const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
   // Only answers after that of the bootstrap record show a loss, because another caller may be setting the nodes up.
-  if (record !== null && isEmpty(seen)) seen = await survey(nodes, asked, searchStepMs, heard);
+  if (record !== null && isEmpty(seen)) seen = await shardStatus(nodes, asked, searchStepMs, heard);
   // Only the shards of the bootstrap get requests before they are set up.
   const mayBeNew = !shard.isSplitOff;
   if (mayBeNew && record === null && isEmpty(seen))
@@ -232,7 +235,7 @@ export async function search(
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
-    seen = await survey(nodes, asked, searchStepMs, heard);
+    seen = await shardStatus(nodes, asked, searchStepMs, heard);
   }
   const { shards } = isKnown ? record : shard;
   return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, shards };
