@@ -4,7 +4,7 @@ import { boundsOf, exampleOf, referredBy, schemaSections, typeOf } from "./schem
 import { table, withLinks } from "./table.ts";
 
 /** Where an operation is, and what it is. */
-type Place = readonly [method: string, path: string, operation: Operation];
+type Route = readonly [method: string, path: string, operation: Operation];
 
 const json = "application/json";
 
@@ -25,29 +25,29 @@ const shared: readonly string[] = ["timeout_ms", "consistency", "min_index", "ac
 
 /** The operations with one of these tags, and the schemas of their bodies. */
 export function operations(...tags: readonly string[]): string {
-  const places = Object.entries({ ...document.paths, [webhook]: document.webhooks.wake ?? {} })
+  const routes = Object.entries({ ...document.paths, [webhook]: document.webhooks.wake ?? {} })
     .flatMap(([path, methods]) =>
-      Object.entries(methods).map(([method, operation]): Place => [method.toUpperCase(), path, operation]),
+      Object.entries(methods).map(([method, operation]): Route => [method.toUpperCase(), path, operation]),
     )
     .filter(([, , { tags: own }]) => tags.includes(own[0] ?? ""))
     .toSorted(byUse);
-  const schemas = places.flatMap(([, , { requestBody, responses }]) =>
+  const schemas = routes.flatMap(([, , { requestBody, responses }]) =>
     [requestBody, ...Object.entries(responses).flatMap(([status, answer]) => (status < "4" ? answer : []))]
       .flatMap((body) => Object.values(body?.content ?? {}))
       .flatMap(({ schema }) => referredBy(schema) ?? []),
   );
   const objects = schemas.length === 0 ? [] : ["## Objects", schemaSections(schemas)];
-  return [...places.map(section), ...objects].join("\n\n");
+  return [...routes.map(section), ...objects].join("\n\n");
 }
 
 /** What deletes comes last, the parts before the whole. So the examples work in their order. */
-function byUse([a, pathA]: Place, [b, pathB]: Place): number {
+function byUse([a, pathA]: Route, [b, pathB]: Route): number {
   const last = Number(a === "DELETE") - Number(b === "DELETE");
   return last === 0 && a === "DELETE" ? pathB.length - pathA.length : last;
 }
 
-function section(place: Place): string {
-  const [method, path, { summary, description, security, parameters = [], requestBody, responses }] = place;
+function section(route: Route): string {
+  const [method, path, { summary, description, security, parameters = [], requestBody, responses }] = route;
   const needed = security?.[0]?.bearer?.map((action) => `\`${action}\``).join(" or ");
   const rows = parameters
     .filter(({ name, in: where }) => where !== "path" && !shared.includes(name))
@@ -61,8 +61,8 @@ function section(place: Place): string {
       ? []
       : [`Body${requestBody.required ? "" : ", optional"}: ${contentOf(requestBody)}.`]),
     table(["answer", ""], Object.entries(responses).flatMap(answerRow)),
-    ...answerHeaders(place[2]),
-    ...exampleOfPlace(place),
+    ...answerHeaders(route[2]),
+    ...exampleOfRoute(route),
   ].join("\n\n");
 }
 
@@ -96,7 +96,7 @@ function answerHeaders({ responses }: Operation): readonly string[] {
 }
 
 /** A request that works, and its answer. Nobody types a body that is not JSON. */
-function exampleOfPlace([method, path, operation]: Place): readonly string[] {
+function exampleOfRoute([method, path, operation]: Route): readonly string[] {
   const { operationId, parameters = [], requestBody, responses, security } = operation;
   const given = requestBody?.content[json];
   const body = given && exampleOf(given.schema);

@@ -16,7 +16,7 @@ interface ClientRecord {
   /** How often the client has asked. */
   attempts: number;
   /** Where the record is in the log; null: the client does not know. */
-  place: Seq | null;
+  position: Seq | null;
 }
 
 interface ClientSetup {
@@ -43,14 +43,14 @@ export class Client {
 
   /** The record that the client waits for. */
   get open(): ClientRecord | null {
-    return this.records.find(({ place }) => place === null) ?? null;
+    return this.records.find(({ position }) => position === null) ?? null;
   }
 
   /** Appends the next letter of the alphabet. */
   append(): void {
     const isIdle = this.open === null;
     const seq = this.records.length;
-    this.records.push({ text: String.fromCharCode(65 + (seq % 26)), seq, attempts: 0, place: null });
+    this.records.push({ text: String.fromCharCode(65 + (seq % 26)), seq, attempts: 0, position: null });
     if (isIdle) this.#ask();
   }
 
@@ -64,7 +64,7 @@ export class Client {
   }
 
   #done(record: ClientRecord, { seq, duplicate }: Extract<Reply, { kind: "appended" }>): void {
-    record.place = seq;
+    record.position = seq;
     const again = duplicate ? "was in the log already, as" : "is in the log, as";
     this.#setup.tell(`The client hears: ${record.text} ${again} record ${seq}.`);
     this.#ask();

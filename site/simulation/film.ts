@@ -41,7 +41,7 @@ export const isCommitted =
 export const isAnswered =
   (text: string) =>
   ({ client }: World): boolean =>
-    client.records.some((record) => record.text === text && record.place !== null);
+    client.records.some((record) => record.text === text && record.position !== null);
 
 /** Whether a node leads, and has committed an entry of its term. */
 export const leads =

@@ -33,11 +33,13 @@ function ClientRow({ client, append }: { readonly client: Client; readonly appen
         <span>{client.open === null ? "has all its answers" : "waits for an answer"}</span>
       </div>
       <ol class="entries" aria-label="Records of the client">
-        {client.records.slice(-ENTRIES).map(({ seq, text, place }) => (
-          <li key={seq} class={place === null ? "written" : "committed"}>
+        {client.records.slice(-ENTRIES).map(({ seq, text, position }) => (
+          <li key={seq} class={position === null ? "written" : "committed"}>
             {text}
-            <small>{place === null ? "?" : `#${place}`}</small>
-            <span class="unseen">{place === null ? ", not known if it is in the log" : ", in the log"}</span>
+            <small>{position === null ? "?" : `#${position}`}</small>
+            <span class="unseen">
+              {position === null ? ", not known if it is in the log" : ", in the log"}
+            </span>
           </li>
         ))}
       </ol>

@@ -33,11 +33,11 @@ function Simulation() {
     if (shown.current !== address) page.current?.querySelector("h1")?.focus();
     shown.current = address;
   }, [address]);
-  const place = Math.max(
+  const index = Math.max(
     0,
     stories.findIndex(({ story }) => addressOf(story.id) === address),
   );
-  const [told, next] = stories.slice(place);
+  const [told, next] = stories.slice(index);
   if (told === undefined) return null;
   const { story, title } = told;
   return (

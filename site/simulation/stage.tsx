@@ -15,7 +15,7 @@ export function Stage({ world, act }: StageProps) {
   const size = servers.length;
   const places = [CLIENT, ...servers.map(({ id }) => id)];
   const links = places.flatMap((a) => places.filter((b) => b > a).map((b) => [a, b] as const));
-  const client = placeOf(CLIENT, size);
+  const client = pointOf(CLIENT, size);
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset can't be in a picture.
     <svg class="stage" viewBox={`0 0 ${WIDTH} ${heightFor(size)}`} role="group" aria-label="Nodes and links">
@@ -30,7 +30,7 @@ export function Stage({ world, act }: StageProps) {
         <text dy="0.35em">client</text>
       </g>
       {servers.map((server) => (
-        <NodeMark key={server.id} server={server} place={placeOf(server.id, size)} />
+        <NodeMark key={server.id} server={server} point={pointOf(server.id, size)} />
       ))}
     </svg>
   );
@@ -47,12 +47,12 @@ function patienceOf({ state, clock }: Server): number {
 }
 
 /** A node, in the colour of its term. The ring is its timer: when it is empty, the node asks for votes. */
-function NodeMark({ server, place }: { readonly server: Server; readonly place: Point }) {
+function NodeMark({ server, point }: { readonly server: Server; readonly point: Point }) {
   const { id, state } = server;
   const term = state?.currentTerm ?? server.disk.written.hardState.currentTerm;
   const role = state?.role.name ?? "down";
   return (
-    <g class={`node ${role} term-${term % 6}`} transform={`translate(${place.x} ${place.y})`}>
+    <g class={`node ${role} term-${term % 6}`} transform={`translate(${point.x} ${point.y})`}>
       <circle class="body" r={RADIUS} />
       <circle
         class="timer"
@@ -94,7 +94,7 @@ interface LinkLineProps {
 
 /** A link between two places. A click, Enter or the space bar cuts it, or lets it work again. */
 function LinkLine({ a, b, size, isCut, act }: LinkLineProps) {
-  const [from, to] = [placeOf(a, size), placeOf(b, size)];
+  const [from, to] = [pointOf(a, size), pointOf(b, size)];
   const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   const name = `Link between ${a === CLIENT ? "the client" : `node ${a}`} and node ${b}`;
   const toggle = (): void => act({ kind: isCut ? "heal" : "cut", between: [a], and: [b] });
@@ -195,14 +195,14 @@ interface Point {
 const centre: Point = { x: WIDTH / 2, y: DISTANCE + RADIUS + 6 };
 
 /** The client is in the middle, and the nodes stand around it, the first at the top. */
-function placeOf(id: NodeId, size: number): Point {
+function pointOf(id: NodeId, size: number): Point {
   if (id === CLIENT) return centre;
   const angle = (2 * Math.PI * (id - 1)) / size - Math.PI / 2;
   return { x: centre.x + DISTANCE * Math.cos(angle), y: centre.y + DISTANCE * Math.sin(angle) };
 }
 
 /** The height of the picture: there are words below the lowest node. */
-const heightFor = (size: number): number => placeOf(Math.ceil((size + 1) / 2), size).y + RADIUS + 30;
+const heightFor = (size: number): number => pointOf(Math.ceil((size + 1) / 2), size).y + RADIUS + 30;
 
 /** The size of a message in the picture, by its label. */
 const widthOf = (label: string): number => 12 + 7 * label.length;
@@ -212,7 +212,7 @@ const MARK_HEIGHT = 20;
 /** Where mail is now, or where it was lost. It leaves and arrives beside a place, and covers nothing there. */
 function positionOf(flight: Flight, label: string, size: number, now: number): Point {
   const { from, to, leftAt, arrivesAt, lostAt } = flight;
-  const [a, b] = [placeOf(from, size), placeOf(to, size)];
+  const [a, b] = [pointOf(from, size), pointOf(to, size)];
   const [dx, dy] = [b.x - a.x, b.y - a.y];
   const length = Math.hypot(dx, dy);
   const reach = (Math.abs(dx) * widthOf(label) + Math.abs(dy) * MARK_HEIGHT) / 2 / length;

@@ -18,7 +18,7 @@ export interface AppendOptions extends Signalled {
   readonly close?: boolean | undefined;
   /**
    * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is stored, and the answer
-   * is that batch's place (`duplicate`). Give an id if your program may repeat the call, for example after a crash. The log knows
+   * is that batch's position (`duplicate`). Give an id if your program may repeat the call, for example after a crash. The log knows
    * the name as long as it has the records, archived ones too, and for at least seven days.
    * @default only the client's own retries are recognized
    */
@@ -50,7 +50,7 @@ export interface Appended {
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /** The append's place among all changes of its log's shard. Another client that reads with this `min_index` sees the records. */
+  /** The append's position among all changes of its log's shard. Another client that reads with this `min_index` sees the records. */
   readonly index: number;
   /** The term of the leader that stored it. */
   readonly term: number;

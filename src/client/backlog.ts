@@ -61,15 +61,15 @@ export class Backlog {
   }
 
   /** Adds a record, given as a JSON text. */
-  add(record: string, closesLog: boolean): Promise<Place> {
+  add(record: string, closesLog: boolean): Promise<RecordPosition> {
     const bytes = notAscii.test(record) ? utf8.encode(record).length : record.length;
     const batch = this.#batchFor(bytes);
-    const place = batch.add(record, bytes);
+    const position = batch.add(record, bytes);
     this.#memory += bytes + recordCost;
     batch.closesLog = closesLog;
     if (closesLog || batch.count === this.#limits.batchRecords) this.hurry();
     else this.#timer ??= setTimeout(() => this.hurry(), this.#limits.lingerMs);
-    return place;
+    return position;
   }
 
   /** Makes the last batch ready now, without waiting for more records. */
@@ -108,7 +108,7 @@ export class Backlog {
 }
 
 /** Where a record is. */
-export type Place = Pick<LogRecord, "seq" | "timestamp">;
+export type RecordPosition = Pick<LogRecord, "seq" | "timestamp">;
 
 /** Records of a producer that are appended together. */
 export class Batch {
@@ -122,8 +122,8 @@ export class Batch {
   closesLog = false;
   #records: string[] = [];
   #sealed: string | null = null;
-  readonly #places: Promise<Place>[] = [];
-  /** Resolves the places of all records. */
+  readonly #positions: Promise<RecordPosition>[] = [];
+  /** Resolves the positions of all records. */
   pass: (appended: Appended) => void = () => {};
   #reject: (error: unknown) => void = () => {};
   readonly #stored = new Promise<Appended>((resolve, reject) => {
@@ -132,7 +132,7 @@ export class Batch {
   });
 
   get count(): number {
-    return this.#places.length;
+    return this.#positions.length;
   }
 
   get isSealed(): boolean {
@@ -140,12 +140,12 @@ export class Batch {
   }
 
   /** `record` is a JSON text. */
-  add(record: string, bytes: number): Promise<Place> {
+  add(record: string, bytes: number): Promise<RecordPosition> {
     const at = this.#records.push(record) - 1;
     this.bytes += bytes;
-    const place = this.#stored.then(({ start, timestamp }) => ({ seq: start + at, timestamp }));
-    this.#places.push(place);
-    return place;
+    const position = this.#stored.then(({ start, timestamp }) => ({ seq: start + at, timestamp }));
+    this.#positions.push(position);
+    return position;
   }
 
   /** Returns the JSON of all records, with commas between them. After this the batch takes no more records. */
@@ -155,9 +155,9 @@ export class Batch {
     return this.#sealed;
   }
 
-  /** Rejects the places of all records. Nobody needs to handle these rejections. */
+  /** Rejects the positions of all records. Nobody needs to handle these rejections. */
   fail(error: unknown): void {
-    for (const place of this.#places) place.catch(() => {});
+    for (const position of this.#positions) position.catch(() => {});
     this.#reject(error);
   }
 

@@ -4,7 +4,7 @@ import { TimberlineError } from "./errors.ts";
 
 /** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
 export interface LogRecord<Json = unknown> {
-  /** Its place in the log: counts from 0 without gaps. */
+  /** Its position in the log: counts from 0 without gaps. */
   readonly seq: number;
   /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
   readonly timestamp: number;
@@ -35,7 +35,7 @@ export interface WireRecord extends Omit<LogRecord, "bytes"> {
   readonly base64?: string;
 }
 
-/** The state of an application at a place in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
+/** The state of an application at a position in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
 export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
   /** A record does not have this field. */
   readonly isSnapshot: true;

@@ -246,7 +246,7 @@ export class Delivery {
   #refused(error: TimberlineError): void {
     const numbering = this.#numbering;
     if (isProblem(error, "batch-trimmed")) {
-      // The batch was stored, but its place is no longer known.
+      // The batch was stored, but its position is no longer known.
       numbering.advance();
       this.backlog.shift()?.fail(error);
       return;

@@ -104,7 +104,7 @@ interface Facts {
   "cluster-size": { readonly membersMax: number };
   /** `currentHolder` is the worker that has the wake. */
   "already-claimed": { readonly currentHolder: string | null; readonly generation: number };
-  /** `seq` is the place of the record that was read; null: the value was given to an append. */
+  /** `seq` is the position of the record that was read; null: the value was given to an append. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
 }
 

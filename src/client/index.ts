@@ -3,7 +3,7 @@
  * @module timberline/client
  */
 export type { Appended, AppendOptions } from "./appending.ts";
-export type { Place } from "./backlog.ts";
+export type { RecordPosition } from "./backlog.ts";
 export type {
   Cluster,
   InShard,

@@ -113,8 +113,8 @@ export class Log<In = unknown, Out = In> {
    */
   read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
-    const pageAt = (place: PageOptions) =>
-      pageOfLoop(this.#connection, this.#path("records"), options.from, place);
+    const pageAt = (range: PageOptions) =>
+      pageOfLoop(this.#connection, this.#path("records"), options.from, range);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
     return new Records((signal) => decodePages(this.#schema, pages(signal)), options.signal);
   }
@@ -137,7 +137,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at that place or a later
+   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at that position or a later
    * one, it keeps it. Throws `beyond-tail`, and `trimmed` if the records from `before` on are not all there.
    * @example await log.saveSnapshot(1_000, { json: { count: 1_000 } }, { trim: true });
    */
@@ -255,7 +255,7 @@ export class Log<In = unknown, Out = In> {
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
-    return new Consumption(this.consumer(name), (place) => this.tail(place), options);
+    return new Consumption(this.consumer(name), (range) => this.tail(range), options);
   }
 
   /**
@@ -290,9 +290,9 @@ export interface SnapshotOptions extends Signalled {
 
 /** The answer to `saveSnapshot`. */
 export interface SnapshotSaved {
-  /** The place of the log's snapshot now. */
+  /** The position of the log's snapshot now. */
   readonly before: number;
-  /** False: the log had a snapshot at this place or a later one, maybe from an earlier attempt, and keeps it. */
+  /** False: the log had a snapshot at this position or a later one, maybe from an earlier attempt, and keeps it. */
   readonly stored: boolean;
 }
 

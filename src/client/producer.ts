@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AppendOptions } from "./appending.ts";
-import type { Backlog, Gathering, Identity, Place } from "./backlog.ts";
+import type { Backlog, Gathering, Identity, RecordPosition } from "./backlog.ts";
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
@@ -43,7 +43,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Appends a record. The promise resolves with the record's place, or rejects with the reason. You may await it, or leave the
+   * Appends a record. The promise resolves with the record's position, or rejects with the reason. You may await it, or leave the
    * failures to `flush` and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now.
    * Throws if the producer is closed.
    * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more. It does so even
@@ -52,7 +52,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    * producer.append({ json: { word: "Hello" } });
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
    */
-  append(record: RecordInput<In>, options?: Pick<AppendOptions, "close">): Promise<Place> {
+  append(record: RecordInput<In>, options?: Pick<AppendOptions, "close">): Promise<RecordPosition> {
     if (this.#isClosed) throw new Error("The producer is closed.");
     let text: string;
     try {

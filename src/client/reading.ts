@@ -3,7 +3,7 @@ import type { Call, Connection, Query } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
 
-/** A place in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
+/** A position in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
 export type Position =
   | number
   | "earliest"
@@ -11,7 +11,7 @@ export type Position =
   | { readonly last: number }
   | { readonly time: number | Date };
 
-/** Where reading begins: at a place, or with the log's snapshot and the records after it. */
+/** Where reading begins: at a position, or with the log's snapshot and the records after it. */
 export type Start = Position | "snapshot";
 
 /** These options, for a loop that begins with the log's snapshot. */
@@ -164,13 +164,13 @@ export function readLines(
   path: string,
   options: PageOptions,
 ): AsyncGenerator<LinesPage, void, undefined> {
-  return readPages(options, (place) => linesPage(connection, path, place));
+  return readPages(options, (range) => linesPage(connection, path, range));
 }
 
 function callOf(connection: Connection, path: string, accept: string, options: PageOptions): Call {
   const { from, until, limit, maxBytes, waitMs, consistency, signal } = options;
-  const place = from === undefined ? undefined : fromParameter(from);
-  const query = { from: place, until, limit, max_bytes: maxBytes, wait: waitMs };
+  const position = from === undefined ? undefined : fromParameter(from);
+  const query = { from: position, until, limit, max_bytes: maxBytes, wait: waitMs };
   return {
     path,
     query: { ...query, ...recordsQuery(connection, consistency) },

@@ -69,13 +69,13 @@ export async function verifyWebhook(request: Request, options: WebhookOptions): 
   if (call.subscriptionId !== options.subscription)
     throw invalid(`is for the subscription ${call.subscriptionId}, not for ${options.subscription}`);
   const address = options.webhook ?? request.url;
-  if (placeOf(call.webhookUrl) !== placeOf(address))
+  if (endpointOf(call.webhookUrl) !== endpointOf(address))
     throw invalid(`is for the address ${call.webhookUrl}, not for ${address}`);
   return new Wake({ ...call, token: call.callbackToken }, connection, call.subscriptionId, "callback");
 }
 
 /** An address without its scheme, because a proxy may have ended the encryption. */
-function placeOf(address: string): string {
+function endpointOf(address: string): string {
   const { host, pathname, search } = new URL(address);
   return host + pathname + search;
 }

@@ -119,18 +119,18 @@ const lostNodeMs = 1_000;
 export async function leaveTombstones(
   nodes: Nodes,
   shard: Shard,
-  placed: Pick<Identity, "configuration" | "configurationIndex">,
+  indexed: Pick<Identity, "configuration" | "configurationIndex">,
   added: readonly NodeAddress[] = [],
 ): Promise<void> {
   const { members, regions, shards } = shard;
-  const former = members.filter(({ id }) => !isMember(placed.configuration, id));
+  const former = members.filter(({ id }) => !isMember(indexed.configuration, id));
   const leave = async (node: NodeAddress): Promise<void> => {
     if ((await statusOf(nodes, node, lostNodeMs)) !== "absent") return;
-    const { configuration, configurationIndex } = placed;
+    const { configuration, configurationIndex } = indexed;
     await nodes.prepare(node, { ...node, ...inIdentity(shards), regions, configuration, configurationIndex });
     await nodes.start(node);
   };
-  const lastId = Math.max(placed.configuration.nextId - 1, ...added.map(({ id }) => id));
+  const lastId = Math.max(indexed.configuration.nextId - 1, ...added.map(({ id }) => id));
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
     ...former.map(leave),

@@ -75,7 +75,7 @@ export function ownCalls(
   const nodes = isolate.nodes(env);
   const begin = (): Call => {
     const beganAt = isolate.now();
-    return { env, nodes, deadline: beganAt + requestTimeoutMs, beganAt, place: null };
+    return { env, nodes, deadline: beganAt + requestTimeoutMs, beganAt, location: null };
   };
   return { api: createApi(isolate), begin };
 }

@@ -252,10 +252,10 @@ export class NodeCalls {
     return this.silent.last(order);
   }
 
-  /** The members, nearest first. If the client's place is not known, the leader first. */
-  order({ place }: Call, shard: Shard): readonly NodeAddress[] {
-    if (place !== null) {
-      return shard.members.toSorted((a, b) => distance(a.region, place) - distance(b.region, place));
+  /** The members, nearest first. If the client's location is not known, the leader first. */
+  order({ location }: Call, shard: Shard): readonly NodeAddress[] {
+    if (location !== null) {
+      return shard.members.toSorted((a, b) => distance(a.region, location) - distance(b.region, location));
     }
     const leader = this.hints.leader(shard);
     return leader === null ? shard.members : [leader, ...shard.members.filter((member) => member !== leader)];

@@ -1,11 +1,11 @@
 /** A point on the globe, degrees. */
-export interface Place {
+export interface GeoLocation {
   readonly latitude: number;
   readonly longitude: number;
 }
 
 /** The platform's location hints, each with a point in the middle of its data centres. */
-export const places = {
+export const locations = {
   wnam: { latitude: 37.8, longitude: -122.4 },
   enam: { latitude: 39, longitude: -77.5 },
   sam: { latitude: -23.5, longitude: -46.6 },
@@ -17,16 +17,16 @@ export const places = {
   oc: { latitude: -33.9, longitude: 151.2 },
   afr: { latitude: -26.2, longitude: 28 },
   me: { latitude: 25.2, longitude: 55.3 },
-} as const satisfies Readonly<Record<string, Place>>;
+} as const satisfies Readonly<Record<string, GeoLocation>>;
 
-export type Region = keyof typeof places;
+export type Region = keyof typeof locations;
 
 /** All regions, in no special order; never empty. */
-export const regions = Object.keys(places) as [Region, ...Region[]];
+export const regions = Object.keys(locations) as [Region, ...Region[]];
 
 /** Whether `name` is a location hint of the platform. */
 export function isRegion(name: string): name is Region {
-  return Object.hasOwn(places, name);
+  return Object.hasOwn(locations, name);
 }
 
 /** The jurisdictions that the objects of a Worker can be kept in, each with its regions. */
@@ -41,10 +41,10 @@ export const isJurisdiction = (name: string): name is Jurisdiction => Object.has
 
 const radians = (degrees: number): number => (degrees * Math.PI) / 180;
 
-/** How far a region is from a place, as half of their central angle (the haversine formula). Unknown regions are the farthest. */
-export function distance(region: string, from: Place): number {
+/** How far a region is from a location, as half of their central angle (the haversine formula). Unknown regions are the farthest. */
+export function distance(region: string, from: GeoLocation): number {
   if (!isRegion(region)) return Number.POSITIVE_INFINITY;
-  const to = places[region];
+  const to = locations[region];
   const latitude = Math.sin(radians(from.latitude - to.latitude) / 2) ** 2;
   const longitude = Math.sin(radians(from.longitude - to.longitude) / 2) ** 2;
   const haversine = latitude + Math.cos(radians(to.latitude)) * Math.cos(radians(from.latitude)) * longitude;
@@ -53,17 +53,17 @@ export function distance(region: string, from: Place): number {
 
 /** As `distance`, between two regions. */
 export const distanceBetween = (region: string, other: string): number =>
-  isRegion(other) ? distance(region, places[other]) : Number.POSITIVE_INFINITY;
+  isRegion(other) ? distance(region, locations[other]) : Number.POSITIVE_INFINITY;
 
 /** The nearest other region. For a region of a jurisdiction, it is in that jurisdiction too. */
 export function neighbourOf(region: string): string {
   if (!isRegion(region)) return region;
-  const far = (other: Region): number => distance(other, places[region]);
+  const far = (other: Region): number => distance(other, locations[region]);
   return regions.toSorted((a, b) => far(a) - far(b))[1] ?? region;
 }
 
 /** Where a request entered the platform; null if that is not known. */
-export function placeOf(request: Request): Place | null {
+export function locationOf(request: Request): GeoLocation | null {
   const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;
   const latitude = Number.parseFloat(cf?.latitude ?? "");
   const longitude = Number.parseFloat(cf?.longitude ?? "");

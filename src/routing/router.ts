@@ -61,7 +61,7 @@ export class Router extends NodeCalls {
    */
   hosts(call: Call, shard: Shard): readonly NodeAddress[] {
     const present = this.roster.present(shard);
-    if (call.place !== null || call.preferred !== undefined) return this.readers(call, present);
+    if (call.location !== null || call.preferred !== undefined) return this.readers(call, present);
     const leader = this.hints.leader(present);
     const others = present.members.filter((member) => member !== leader);
     const first = Math.floor(this.world.random() * others.length);

@@ -133,17 +133,17 @@ export class LeaderCall<R extends LeaderRequest> {
   #takeShortcut(target: Target): NodeAddress | null {
     const request: LeaderRequest = this.#request;
     const isAppend = request.kind === "command" && request.command.kind === "append";
-    if (!isAppend || this.#call.place === null || this.#identity !== null || !this.#isKnownLeader(target))
+    if (!isAppend || this.#call.location === null || this.#identity !== null || !this.#isKnownLeader(target))
       return null;
     const { silent, hints, world } = this.#router;
     const { members } = this.#present;
-    const { place } = this.#call;
+    const { location } = this.#call;
     const leader = target.node;
     const followers = members.filter((one) => one.id !== leader.id && !silent.isSuspect(one));
     const toLeader = ({ region }: NodeAddress): number => distanceBetween(region, leader.region);
-    const through = (one: NodeAddress): number => distance(one.region, place) + toLeader(one);
+    const through = (one: NodeAddress): number => distance(one.region, location) + toLeader(one);
     const [best] = followers.toSorted((a, b) => through(a) - through(b));
-    const direct = distance(leader.region, place) + Math.min(...followers.map(toLeader));
+    const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
     if (members.length > 3 || best === undefined || !(through(best) < direct)) return null;
     const window = this.#isRepeatable ? null : hints.window(this.#present, world.now());
     this.#identity = { id: crypto.randomUUID(), ...(window !== null && { window }) };
@@ -215,9 +215,9 @@ export class LeaderCall<R extends LeaderRequest> {
     return this.#router.ask(this.#call, this.#shard, target, sent, timeoutMs, onSlow);
   }
 
-  /** The member nearest to the client; the first one if several are equally near. Empty if the client's place is not known. */
+  /** The member nearest to the client; the first one if several are equally near. Empty if the client's location is not known. */
   #nearest(): Pick<CommandRequest, "near"> {
-    const [nearest] = this.#call.place === null ? [] : this.#router.order(this.#call, this.#present);
+    const [nearest] = this.#call.location === null ? [] : this.#router.order(this.#call, this.#present);
     return nearest === undefined ? {} : { near: nearest.id };
   }
 }

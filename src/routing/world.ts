@@ -6,7 +6,7 @@ import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { Carried, NodeAddress, Reply, Request } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { SlowCall } from "../protocol/transport/time.ts";
-import type { Place } from "./regions.ts";
+import type { GeoLocation } from "./regions.ts";
 
 /** What the Worker needs from the world around it. */
 export interface World {
@@ -29,8 +29,8 @@ export interface Call {
   readonly deadline: number;
   /** When the call began, on `World.now`. Null: each command begins when it is first sent. */
   readonly beganAt: number | null;
-  /** The place of the client; null if not known. */
-  readonly place: Place | null;
+  /** The location of the client; null if not known. */
+  readonly location: GeoLocation | null;
   /** What all of its requests to nodes carry. */
   readonly carried?: Carried;
   /** The pages that it gets count here. */

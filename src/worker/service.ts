@@ -22,7 +22,7 @@ export class TimberlineService extends WorkerEntrypoint<Env> {
     return serveOwn(request, this.env);
   }
 
-  /** Appends a record, or a batch as a whole, exactly once. Resolves with the place of its records. */
+  /** Appends a record, or a batch as a whole, exactly once. Resolves with the position of its records. */
   append(
     log: string,
     records: RecordInput | readonly RecordInput[],

@@ -3,16 +3,16 @@ import { expect, it } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { Model } from "./model.ts";
 import { anyOperations, type Operation } from "./operations.ts";
-import { type Place, send, show, shown } from "./requests.ts";
+import { send, show, shown, type Target } from "./requests.ts";
 
 const cluster = useCluster();
 
 /** Sends one operation, and compares the answer with the model's. */
-async function step(model: Model, place: Place, operation: Operation): Promise<void> {
+async function step(model: Model, target: Target, operation: Operation): Promise<void> {
   const tail = model.logs.get(operation.name)?.records.length ?? 0;
   const anchor = operation.kind === "fork" ? model.anchor(operation) : 0;
   const expected = model.apply(operation);
-  const response = await send(place, operation, tail, anchor);
+  const response = await send(target, operation, tail, anchor);
   const body = await response.text();
   expect({ operation, status: response.status, body }).toEqual({
     operation,
@@ -29,12 +29,12 @@ it("after any requests to the two APIs, both show the same as a simple model of 
     fc.asyncProperty(anyOperations, async (operations) => {
       const model = new Model();
       runs += 1;
-      const place = { url: cluster.url, prefix: `run-${runs}-` };
-      for (const operation of operations) await step(model, place, operation);
+      const target = { url: cluster.url, prefix: `run-${runs}-` };
+      for (const operation of operations) await step(model, target, operation);
       for (const log of model.logs.values()) {
         if (log.deleted) continue;
         for (const api of ["native", "stream"] as const)
-          expect({ api, log: log.name, shows: await show(place, api, log.name) }).toEqual({
+          expect({ api, log: log.name, shows: await show(target, api, log.name) }).toEqual({
             api,
             log: log.name,
             shows: shown(api, log),

@@ -2,15 +2,15 @@ import type { ModelLog } from "./model.ts";
 import type { Api, Operation } from "./operations.ts";
 
 /** The addresses of the two APIs, and the prefix of every name. */
-export interface Place {
+export interface Target {
   readonly url: string;
   readonly prefix: string;
 }
 
-const toNative = ({ url, prefix }: Place, name: string, rest = ""): URL =>
+const toNative = ({ url, prefix }: Target, name: string, rest = ""): URL =>
   new URL(`/v1/logs/${prefix}${name}${rest}`, url);
 
-const toStream = ({ url, prefix }: Place, name: string, rest = ""): URL =>
+const toStream = ({ url, prefix }: Target, name: string, rest = ""): URL =>
   new URL(`/v1/stream/${prefix}${name}${rest}`, url);
 
 /** The stream offset of record `seq`. */
@@ -21,20 +21,20 @@ const bodyOf = (type: string, texts: readonly string[]): string =>
   type === "application/json" ? JSON.stringify(texts) : texts.join("");
 
 /** Sends an operation. `tail` is the log's tail, if the operation needs it; `anchor` is where a fork begins. */
-export function send(place: Place, operation: Operation, tail: number, anchor: number): Promise<Response> {
+export function send(target: Target, operation: Operation, tail: number, anchor: number): Promise<Response> {
   const { name } = operation;
   switch (operation.kind) {
     case "create":
-      return fetch(toNative(place, name), { method: "PUT" });
+      return fetch(toNative(target, name), { method: "PUT" });
     case "create stream":
-      return put(place, name, operation.type, operation.texts);
+      return put(target, name, operation.type, operation.texts);
     case "fork": {
-      const from = toStream(place, operation.source).pathname;
+      const from = toStream(target, operation.source).pathname;
       const headers = { "Stream-Forked-From": from, "Stream-Fork-Offset": offsetOf(anchor) };
-      return fetch(toStream(place, name), { method: "PUT", headers });
+      return fetch(toStream(target, name), { method: "PUT", headers });
     }
     case "append":
-      return append(place, operation, tail);
+      return append(target, operation, tail);
     case "append to stream": {
       const { type, text, writerSeq, closes } = operation;
       const headers = {
@@ -42,34 +42,34 @@ export function send(place: Place, operation: Operation, tail: number, anchor: n
         ...(writerSeq === null ? {} : { "Stream-Seq": writerSeq }),
         ...(closes ? { "Stream-Closed": "true" } : {}),
       };
-      return fetch(toStream(place, name), { method: "POST", headers, body: bodyOf(type, [text]) });
+      return fetch(toStream(target, name), { method: "POST", headers, body: bodyOf(type, [text]) });
     }
     case "produce":
-      return produce(place, operation);
+      return produce(target, operation);
     case "trim":
-      return postJson(toNative(place, name, "/trim"), { before: operation.before });
+      return postJson(toNative(target, name, "/trim"), { before: operation.before });
     case "close":
       return operation.api === "native"
-        ? fetch(toNative(place, name, "/close"), { method: "POST" })
-        : fetch(toStream(place, name), { method: "POST", headers: { "Stream-Closed": "true" } });
+        ? fetch(toNative(target, name, "/close"), { method: "POST" })
+        : fetch(toStream(target, name), { method: "POST", headers: { "Stream-Closed": "true" } });
     case "delete": {
-      const at = operation.api === "native" ? toNative(place, name) : toStream(place, name);
+      const at = operation.api === "native" ? toNative(target, name) : toStream(target, name);
       return fetch(at, { method: "DELETE" });
     }
   }
 }
 
-function put(place: Place, name: string, type: string, texts: readonly string[]): Promise<Response> {
+function put(target: Target, name: string, type: string, texts: readonly string[]): Promise<Response> {
   const body = texts.length === 0 ? null : bodyOf(type, texts);
-  return fetch(toStream(place, name), { method: "PUT", headers: { "Content-Type": type }, body });
+  return fetch(toStream(target, name), { method: "PUT", headers: { "Content-Type": type }, body });
 }
 
 function append(
-  place: Place,
+  target: Target,
   { name, texts, expectedSeq, closes }: Extract<Operation, { kind: "append" }>,
   tail: number,
 ): Promise<Response> {
-  const url = toNative(place, name, "/records");
+  const url = toNative(target, name, "/records");
   if (expectedSeq !== "any")
     url.searchParams.set("expected_seq", String(expectedSeq === "right" ? tail : tail + 1));
   if (closes) url.searchParams.set("close", "true");
@@ -77,7 +77,7 @@ function append(
 }
 
 function produce(
-  place: Place,
+  target: Target,
   { api, name, id, seq, text }: Extract<Operation, { kind: "produce" }>,
 ): Promise<Response> {
   const headers = {
@@ -86,7 +86,7 @@ function produce(
     "Producer-Epoch": "0",
     "Producer-Seq": String(seq),
   };
-  const url = api === "native" ? toNative(place, name, "/records") : toStream(place, name);
+  const url = api === "native" ? toNative(target, name, "/records") : toStream(target, name);
   return fetch(url, { method: "POST", headers, body: text });
 }
 
@@ -101,8 +101,8 @@ interface NativePage {
 }
 
 /** What an API returns for a log from its earliest record on; if it returns no log, the status as a number. */
-export async function show(place: Place, api: Api, name: string): Promise<unknown> {
-  const url = api === "native" ? toNative(place, name, "/records") : toStream(place, name, "?offset=-1");
+export async function show(target: Target, api: Api, name: string): Promise<unknown> {
+  const url = api === "native" ? toNative(target, name, "/records") : toStream(target, name, "?offset=-1");
   const response = await fetch(url);
   if (response.status !== 200) {
     await response.arrayBuffer();

@@ -21,17 +21,17 @@ it("a producer's records are there once and in order, though connections break a
   await log.create();
   const producer = log.producer({ batchRecords: 20 });
   const expected = Array.from({ length: count }, (_, i) => i);
-  const places: Promise<number>[] = [];
+  const positions: Promise<number>[] = [];
   for (const json of expected) {
-    places.push(producer.append({ json }).then(({ seq }) => seq));
+    positions.push(producer.append({ json }).then(({ seq }) => seq));
     if (json % 500 !== 499) continue;
     // The first of these are stored, and the last are under way.
-    await places[json - 400];
+    await positions[json - 400];
     if (json % 2_500 === 2_499) await crashLeader(cluster.url);
     else line.cut();
   }
   await producer.close();
-  expect(await Promise.all(places)).toEqual(expected);
+  expect(await Promise.all(positions)).toEqual(expected);
   line.calm();
   const stored = await Array.fromAsync(log.read(), ({ json }) => json);
   expect(stored).toEqual(expected);

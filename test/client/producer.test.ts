@@ -32,7 +32,7 @@ function failureOf(promise: Promise<unknown>): Promise<unknown> {
   );
 }
 
-/** Appends values at once. Returns the place of each, or why it has none. */
+/** Appends values at once. Returns the position of each, or why it has none. */
 function append(producer: Producer, ...values: readonly unknown[]): Promise<readonly unknown[]> {
   const one = (json: unknown) => producer.append({ json }).then(({ seq }) => seq, String);
   return inTime(Promise.all(values.map(one)));
@@ -42,7 +42,7 @@ const unknown = expect.stringContaining("OutcomeUnknownError");
 const stale = expect.stringContaining("TimberlineError: stale-producer-epoch");
 
 describe("a producer", () => {
-  it("gathers records into batches, and tells the place of each", async () => {
+  it("gathers records into batches, and tells the position of each", async () => {
     const { server, log } = scene();
     const producer = log.producer({ batchRecords: 3 });
     expect(await append(producer, 1, 2, 3, 4)).toEqual([0, 1, 2, 3]);
@@ -81,25 +81,25 @@ describe("a producer", () => {
     const producer = server.connect({ WebSocket: null }).log("orders").producer();
     const first = append(producer, 1);
     await vi.advanceTimersByTimeAsync(5);
-    const places = await Promise.all([first, append(producer, 2), append(producer, 3)]);
-    expect(places).toEqual([[0], [1], [2]]);
+    const positions = await Promise.all([first, append(producer, 2), append(producer, 3)]);
+    expect(positions).toEqual([[0], [1], [2]]);
     expect(server.arrived.map(({ records }) => records.length)).toEqual([1, 2]);
   });
 
   it("makes its caller wait while too much has no outcome", async () => {
     const { log } = scene();
     const producer = log.producer();
-    const places: Promise<unknown>[] = [];
+    const positions: Promise<unknown>[] = [];
     let isOver = false;
     const writing = (async () => {
       for (let i = 0; i < 100; i++) {
-        places.push(producer.append({ json: "x".repeat(90_000) }));
+        positions.push(producer.append({ json: "x".repeat(90_000) }));
         await producer.ready();
       }
       isOver = true;
     })();
     await vi.advanceTimersByTimeAsync(0);
-    expect(places.length).toBeLessThan(80);
+    expect(positions.length).toBeLessThan(80);
     expect(isOver).toBe(false);
     await inTime(writing);
     await inTime(producer.close());
@@ -183,8 +183,8 @@ describe("a producer", () => {
   it("does not know the outcome of what had no answer for too long, and ends", async () => {
     const { server, log } = scene("fine", "unanswered", ...Array<Luck>(100).fill("lost"));
     const producer = log.producer({ ...single, batchRecords: 2 });
-    const places = append(producer, 1, 2, 3, 4);
-    expect(await places).toEqual([0, 1, unknown, unknown]);
+    const positions = append(producer, 1, 2, 3, 4);
+    expect(await positions).toEqual([0, 1, unknown, unknown]);
     expect(await append(producer, 5)).toEqual([expect.stringContaining("TimberlineError: unreachable")]);
     expect(server.log.values).toEqual([1, 2, 3, 4]);
   });
@@ -213,10 +213,10 @@ describe("a producer", () => {
     const controller = new AbortController();
     const producer = log.producer({ ...single, signal: controller.signal });
     await append(producer, 0);
-    const places = append(producer, ...Array(10).keys());
+    const positions = append(producer, ...Array(10).keys());
     controller.abort(new Error("enough"));
     const enough = "Error: enough";
-    expect(await places).toEqual([...Array(8).fill(unknown), enough, enough]);
+    expect(await positions).toEqual([...Array(8).fill(unknown), enough, enough]);
     expect(await append(producer, 1)).toEqual([enough]);
     expect(await failureOf(producer.close())).toBeInstanceOf(OutcomeUnknownError);
     expect(vi.getTimerCount()).toBe(0);
@@ -227,31 +227,31 @@ describe("a producer", () => {
     const controller = new AbortController();
     const { signal } = controller;
     const producer = server.connect({ WebSocket: null }).log("orders").producer({ signal });
-    const place = producer.append({ json: 1 });
+    const position = producer.append({ json: 1 });
     await vi.advanceTimersByTimeAsync(5);
     const detail = "of another request";
     controller.abort(new TimberlineError({ kind: "log-closed", status: 409, detail, tail: 0 }));
-    expect(await failureOf(place)).toBeInstanceOf(OutcomeUnknownError);
+    expect(await failureOf(position)).toBeInstanceOf(OutcomeUnknownError);
   });
 
   it("leaves no timer behind when it is aborted, however long its records wait for others", async () => {
     const { log } = scene();
     const controller = new AbortController();
     const producer = log.producer({ lingerMs: 60_000, signal: controller.signal });
-    const place = producer.append({ json: 1 });
+    const position = producer.append({ json: 1 });
     controller.abort(new Error("enough"));
-    await expect(place).rejects.toThrow("enough");
+    await expect(position).rejects.toThrow("enough");
     expect(vi.getTimerCount()).toBe(0);
   });
 
   it("takes no records while it closes, and stores all before", async () => {
     const { server, log } = scene();
     const producer = log.producer();
-    const place = producer.append({ json: 1 });
+    const position = producer.append({ json: 1 });
     const closed = producer.close();
     expect(() => producer.append({ json: 2 })).toThrow("closed");
     await inTime(closed);
-    expect([(await place).seq, server.log.values]).toEqual([0, [1]]);
+    expect([(await position).seq, server.log.values]).toEqual([0, [1]]);
   });
 
   it.each<Luck>(["fine", "unanswered", "lost"])(

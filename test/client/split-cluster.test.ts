@@ -62,23 +62,24 @@ test("producers, tails and consumers go on by themselves while their cluster spl
   let isSplit = false;
   const writing = logs.map(async (log) => {
     const producer = log.producer({ batchRecords: 2 });
-    const places: Promise<number>[] = [];
+    const positions: Promise<number>[] = [];
     while (!isSplit) {
-      for (const _ of upTo(6)) places.push(producer.append({ json: places.length }).then(({ seq }) => seq));
+      for (const _ of upTo(6))
+        positions.push(producer.append({ json: positions.length }).then(({ seq }) => seq));
       // Some batches are always under way.
-      await places.at(-6);
+      await positions.at(-6);
     }
-    places.push(producer.append({ json: places.length }, { close: true }).then(({ seq }) => seq));
+    positions.push(producer.append({ json: positions.length }, { close: true }).then(({ seq }) => seq));
     await producer.close();
-    return Promise.all(places);
+    return Promise.all(positions);
   });
 
   const first = await split("0");
   const second = await split("8");
   isSplit = true;
-  for (const [at, places] of (await Promise.all(writing)).entries()) {
-    const all = upTo(places.length);
-    expect(places).toEqual(all);
+  for (const [at, positions] of (await Promise.all(writing)).entries()) {
+    const all = upTo(positions.length);
+    expect(positions).toEqual(all);
     expect(await reading[at]).toEqual(Array(5).fill(all));
   }
 

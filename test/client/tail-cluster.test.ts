@@ -46,7 +46,7 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
       seen.push("caught up");
       appends.push(log.append({ data: "new" }, { close: true }));
     };
-    for await (const item of log.tail({ from: "snapshot", via, onCaughtUp })) seen.push(placeOf(item));
+    for await (const item of log.tail({ from: "snapshot", via, onCaughtUp })) seen.push(positionOf(item));
     await Promise.all(appends);
     expect(seen).toEqual(["before 1", 1, 2, 3, "caught up", 4]);
   });
@@ -56,12 +56,12 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
     await log.close();
     const seen: unknown[] = [];
     for await (const item of log.tail({ from: "snapshot", via }))
-      if (seen.push(placeOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
+      if (seen.push(positionOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
     expect(seen).toEqual(["before 1", 1, "before 3", 3]);
   });
 });
 
-const placeOf = (item: SnapshotOrRecord<unknown, unknown>) =>
+const positionOf = (item: SnapshotOrRecord<unknown, unknown>) =>
   item.isSnapshot ? `before ${item.before}` : item.seq;
 
 /** A log with a snapshot before record 1, and four records. Each fills a page of a tail. */
@@ -86,14 +86,14 @@ describe("a snapshot", () => {
       expect([first, snapshot, await log.snapshot()]).toEqual([expected, expected, expected]);
     }
     await log.deleteSnapshot();
-    expect((await Array.fromAsync(log.read({ from: "snapshot" }))).map(placeOf)).toEqual([0, 1, 2]);
+    expect((await Array.fromAsync(log.read({ from: "snapshot" }))).map(positionOf)).toEqual([0, 1, 2]);
   });
 
   it("that is newer comes next in a read that a trim has passed", async () => {
     const log = await longLog("passed-read", 600_000);
     const seen: unknown[] = [];
     for await (const item of log.read({ from: "snapshot" }))
-      if (seen.push(placeOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
+      if (seen.push(positionOf(item)) === 1) await log.saveSnapshot(3, { data: "newer" }, { trim: true });
     expect(seen).toEqual(["before 1", 1, "before 3", 3]);
   });
 

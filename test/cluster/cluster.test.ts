@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { RECORD_BYTES_MAX } from "../../src/core/log/limits.ts";
 import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
-import { appendText, createLog, places, readFrom, send } from "./requests.ts";
+import { appendText, createLog, locations, readFrom, send } from "./requests.ts";
 
 const cluster = useCluster();
 
@@ -93,17 +93,17 @@ describe("an append", () => {
   });
 });
 
-test.each(places)(
+test.each(locations)(
   "the replica near %j reads its own records, once they reach the index asked for",
-  async (place) => {
-    const log = `near${place.longitude}`;
+  async (location) => {
+    const log = `near${location.longitude}`;
     await createLog(cluster.url, log);
     const { index } = await appendText(cluster.url, log, "everywhere", { id: "p", seq: 0 });
     const { records } = await readFrom(
       cluster.url,
       log,
       `from=0&consistency=local&min_index=${index}`,
-      place,
+      location,
     );
     expect(records.map(({ data }) => data)).toEqual(["everywhere"]);
   },

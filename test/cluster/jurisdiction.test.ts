@@ -62,7 +62,7 @@ describe("a Worker with a jurisdiction", () => {
     [...objects.values()].flatMap(({ name, jurisdiction }) => (jurisdiction === where ? [name] : [])).sort();
 
   /** The jurisdictions of the objects whose files have the secret. */
-  function placesOfSecret(): readonly string[] {
+  function locationsOfSecret(): readonly string[] {
     const has = (id: string) =>
       globSync(`${local.directory}/**/${id}.sqlite*`).some((file) => readFileSync(file).includes(secret));
     return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
@@ -90,7 +90,7 @@ describe("a Worker with a jurisdiction", () => {
     const made = ["dispatcher main", "node main~4/1", "node main~8/4"];
     await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
     expect(namesIn("")).toEqual(["node main/0", "node main/1", "node main/2", "node main/3"]);
-    expect(placesOfSecret()).toEqual(["eu"]);
+    expect(locationsOfSecret()).toEqual(["eu"]);
   });
 
   test("shows it in the status, and the doctor accepts two nodes in a region", async () => {
@@ -117,7 +117,7 @@ describe("a Worker with a jurisdiction", () => {
 
   test("refuses to serve with another one or with none, and stores nothing outside", async () => {
     for (const vars of [anywhere, us]) await expectRefusals(local, vars, reason);
-    expect(placesOfSecret()).toEqual(["eu"]);
+    expect(locationsOfSecret()).toEqual(["eu"]);
     expect([...namesIn(""), ...namesIn("us")].join()).not.toContain(secret);
     expect((await client().log(secret).page()).records).toMatchObject([{ data: secret }]);
   });
@@ -131,7 +131,7 @@ describe("a Worker with a jurisdiction", () => {
   test("refuses in a new isolate too, even if the first mark is lost", async () => {
     await fetch(`${local.url}/outside/1/lose`);
     for (const vars of [anywhere, us]) await expectRefusals(local, { ...vars, isNew: true }, reason);
-    expect(placesOfSecret()).toEqual(["eu"]);
+    expect(locationsOfSecret()).toEqual(["eu"]);
     expect(await send(local, eu, `GET /v1/logs/${secret}`)).toBe("200");
   });
 

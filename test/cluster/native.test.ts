@@ -129,7 +129,7 @@ describe("what is done to a log", () => {
     await eventually(readersWaiting).toBe(1);
     // The local runtime does not notice that a connection was only closed.
     socket.resetAndDestroy();
-    // It takes a moment. A place that is kept is free only after the 30 s.
+    // It takes a moment. A permit that is kept is free only after the 30 s.
     await expect.poll(readersWaiting, { interval: 50, timeout: 10_000 }).toBe(0);
   });
 

@@ -60,38 +60,38 @@ export function appendText(
   log: string,
   body: string,
   producer: { readonly id: string; readonly seq: number },
-  place?: Place,
+  location?: GeoLocation,
 ): Promise<AppendAnswer> {
   const headers = {
     "Content-Type": "text/plain",
     "Producer-Id": producer.id,
     "Producer-Epoch": "0",
     "Producer-Seq": String(producer.seq),
-    ...placed(place),
+    ...sentFrom(location),
   };
   return untilServed(new URL(`/v1/logs/${log}/records`, url), { method: "POST", headers, body });
 }
 
 /** Where a request comes from, as the platform would say, degrees. */
-export interface Place {
+export interface GeoLocation {
   readonly latitude: string;
   readonly longitude: string;
 }
 
 /** The local runtime takes from a header where a request comes from. */
-export const placed = (place: Place | undefined): Record<string, string> =>
-  place === undefined ? {} : { "MF-CF-Blob": JSON.stringify(place) };
+export const sentFrom = (location: GeoLocation | undefined): Record<string, string> =>
+  location === undefined ? {} : { "MF-CF-Blob": JSON.stringify(location) };
 
 /** In the regions of nodes 1 to 3. */
-export const places: readonly Place[] = [
+export const locations: readonly GeoLocation[] = [
   { latitude: "37.8", longitude: "-122.4" },
   { latitude: "39", longitude: "-77.5" },
   { latitude: "50.1", longitude: "4.4" },
 ];
 
-/** Its nearest replica serves a request that comes from a `place`. */
-export function readFrom(url: string, log: string, query: string, place?: Place): Promise<Page> {
-  const headers = { Accept: "application/json", ...placed(place) };
+/** Its nearest replica serves a request that comes from a `location`. */
+export function readFrom(url: string, log: string, query: string, location?: GeoLocation): Promise<Page> {
+  const headers = { Accept: "application/json", ...sentFrom(location) };
   return untilServed(new URL(`/v1/logs/${log}/records?${query}`, url), { headers });
 }
 

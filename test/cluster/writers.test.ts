@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { useCluster } from "./local-cluster.ts";
-import { appendText, createLog, places, send, statusOf } from "./requests.ts";
+import { appendText, createLog, locations, send, statusOf } from "./requests.ts";
 
 /** Leadership moves after six windows, and not before twelve. */
 const windowMs = 800;
@@ -13,7 +13,7 @@ beforeAll(() => createLog(cluster.url, "log"));
 
 let seq = 0;
 const appendFrom = (at: number): Promise<unknown> =>
-  appendText(cluster.url, "log", `record ${seq}`, { id: `writer-${seq++}`, seq: 0 }, places[at]);
+  appendText(cluster.url, "log", `record ${seq}`, { id: `writer-${seq++}`, seq: 0 }, locations[at]);
 
 async function handTo(node: number): Promise<void> {
   const init = { body: JSON.stringify({ node }), headers: { "Content-Type": "application/json" } };

@@ -136,10 +136,10 @@ test("TanStack AI's clients share a chat, and one resumes it from a snapshot", a
 test("StreamDB confirms a write, and followers of both kinds and a latecomer get the same rows", async () => {
   const schema = z.object({ id: z.string(), title: z.string() });
   const state = createStateSchema({ todos: { schema, type: "todo", primaryKey: "id" } });
-  const place = { url: urlOf("todos"), contentType: "application/json" };
-  await DurableStream.create({ ...place, headers: await allowing("admin") });
+  const target = { url: urlOf("todos"), contentType: "application/json" };
+  await DurableStream.create({ ...target, headers: await allowing("admin") });
   const open = async (live: "sse" | "long-poll") => {
-    const streamOptions = { ...place, headers: await allowing("read", "append") };
+    const streamOptions = { ...target, headers: await allowing("read", "append") };
     const db = createStreamDB({ streamOptions, state, live });
     onTestFinished(() => db.close());
     await db.preload();
@@ -161,23 +161,23 @@ test("StreamDB confirms a write, and followers of both kinds and a latecomer get
 });
 
 test("the client reads a stream of several pages to its end, but only one page with `live: false`", async () => {
-  const place = { url: urlOf("long"), headers: await allowing("admin", "append", "read") };
-  const handle = await DurableStream.create({ ...place, contentType: "application/json" });
+  const target = { url: urlOf("long"), headers: await allowing("admin", "append", "read") };
+  const handle = await DurableStream.create({ ...target, contentType: "application/json" });
   for (const letter of "abc") await handle.append(JSON.stringify(letter.repeat(600_000)));
-  expect(await (await stream(place)).json()).toHaveLength(3);
-  expect(await (await stream({ ...place, live: false })).json()).toHaveLength(1);
+  expect(await (await stream(target)).json()).toHaveLength(3);
+  expect(await (await stream({ ...target, live: false })).json()).toHaveLength(1);
 });
 
 test("the client goes on at a snapshot's `streamOffset`, and is refused if it would miss trimmed records", async () => {
-  const place = { url: urlOf("sum"), headers: await allowing("admin", "append", "read") };
+  const target = { url: urlOf("sum"), headers: await allowing("admin", "append", "read") };
   const log = new Timberline({ url: cluster.url, token: ADMIN_TOKEN }).log("app/sum");
   await log.create({ contentType: "application/json" });
   await log.append([1, 2, 3, 4].map((json) => ({ json })));
   const start = async () => {
-    const response = await fetch(`${cluster.url}/v1/logs/app%2Fsum/snapshot`, { headers: place.headers });
+    const response = await fetch(`${cluster.url}/v1/logs/app%2Fsum/snapshot`, { headers: target.headers });
     return z.object({ streamOffset: z.string() }).parse(await response.json()).streamOffset;
   };
-  const read = async (offset: string) => (await stream({ ...place, offset })).json();
+  const read = async (offset: string) => (await stream({ ...target, offset })).json();
 
   expect(await read(await start())).toEqual([1, 2, 3, 4]);
   await log.trim(1);

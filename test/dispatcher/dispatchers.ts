@@ -78,7 +78,7 @@ export class FakeDispatchers {
     };
     const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
     const env = { CLUSTER: cluster, REGIONS: "wnam,enam,weur" } as Env;
-    return backingOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, place: null }));
+    return backingOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, location: null }));
   }
 }
 

@@ -39,7 +39,7 @@ beforeEach(async () => {
     return pause;
   };
   const own = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
-  const begin = () => ({ env: vars as Env, nodes, deadline: now + 10_000, beganAt: null, place: null });
+  const begin = () => ({ env: vars as Env, nodes, deadline: now + 10_000, beganAt: null, location: null });
   stage = new Stage(backingOf(own, begin));
   await stage.create(wakeStream);
 });
@@ -69,9 +69,9 @@ const untilWoken = (generation: number) =>
   );
 
 /** Whether a shard has the log that makes a later shard report its changes. */
-async function isMarked(place: number): Promise<boolean> {
+async function isMarked(index: number): Promise<boolean> {
   const query = { kind: "describe", name: SUBSCRIPTIONS_LOG } as const;
-  return (await stage.backing.query(query, (place * SLOTS) / shards.length)).kind === "description";
+  return (await stage.backing.query(query, (index * SLOTS) / shards.length)).kind === "description";
 }
 
 test("a pattern finds the streams of all shards, and the wake goes to the shard of its stream", async () => {

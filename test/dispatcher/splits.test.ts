@@ -25,7 +25,7 @@ function newBacking(): Backing {
     nodes: world.nodes(env),
     deadline: world.now() + 10_000,
     beganAt: null,
-    place: null,
+    location: null,
   });
   return backingOf(createApi(world), begin);
 }

@@ -47,9 +47,9 @@ export class Symmetry {
     const outcomes = this.#outcomes;
     const shapes = state.nodes.map((node) => outcomes.factsOf(node).shape);
     let least: readonly number[] | null = null;
-    for (const [place, permutation] of this.permutations.entries()) {
+    for (const [index, permutation] of this.permutations.entries()) {
       if (!isOrdered(shapes, permutation)) continue;
-      const candidate = encode(permuted(state, place, permutation, outcomes));
+      const candidate = encode(permuted(state, index, permutation, outcomes));
       if (least === null || isLess(candidate, least)) least = candidate;
     }
     return least as readonly number[];
@@ -65,17 +65,17 @@ function isOrdered(shapes: readonly number[], permutation: Permutation): boolean
 
 function permuted(
   state: ClusterState,
-  place: number,
+  index: number,
   permutation: Permutation,
   outcomes: Outcomes,
 ): ClusterState {
-  if (place === 0) return state;
+  if (index === 0) return state;
   const nodes: number[] = [];
   for (const [i, node] of state.nodes.entries())
-    nodes[(permutation[i + 1] as number) - 1] = outcomes.nodes.permuted(node, place);
-  const messages = state.messages.map((message) => outcomes.messages.permuted(message, place));
+    nodes[(permutation[i + 1] as number) - 1] = outcomes.nodes.permuted(node, index);
+  const messages = state.messages.map((message) => outcomes.messages.permuted(message, index));
   messages.sort((a, b) => a - b);
-  return { nodes, used: state.used, history: outcomes.histories.permuted(state.history, place), messages };
+  return { nodes, used: state.used, history: outcomes.histories.permuted(state.history, index), messages };
 }
 
 function isLess(a: readonly number[], b: readonly number[]): boolean {

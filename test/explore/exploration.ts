@@ -71,8 +71,8 @@ class Exploration {
       const level = this.#next;
       this.#next = new Frontier();
       this.#depth += 1;
-      for (const { place, numbers } of level.drain()) {
-        this.#expand(decode(numbers, this.#bounds), place);
+      for (const { index, numbers } of level.drain()) {
+        this.#expand(decode(numbers, this.#bounds), index);
         if (this.#isOver) break;
       }
     }
@@ -83,37 +83,37 @@ class Exploration {
     return this.#finding !== null || this.#visited.size >= this.#limits.states;
   }
 
-  #expand(state: ClusterState, place: number): void {
+  #expand(state: ClusterState, index: number): void {
     for (const action of this.#successors.actions(state)) {
-      const next = this.#try(state, action, place);
+      const next = this.#try(state, action, index);
       if (this.#finding !== null) return;
       if (next === null) continue;
       this.#transitions += 1;
-      this.#meet(next, place);
+      this.#meet(next, index);
     }
   }
 
   #meet(state: ClusterState, parent: number): void {
     const numbers = this.#symmetry.canonical(state);
-    const place = this.#visited.add(numbers, parent);
-    if (place !== null) this.#next.put(place, numbers);
+    const index = this.#visited.add(numbers, parent);
+    if (index !== null) this.#next.put(index, numbers);
   }
 
-  #try(state: ClusterState, action: Action, place: number): ClusterState | null {
+  #try(state: ClusterState, action: Action, index: number): ClusterState | null {
     try {
       return this.#successors.after(state, action);
     } catch {
       // A broken invariant of the core is a finding too.
-      this.#finding = this.#tell(place);
+      this.#finding = this.#tell(index);
       return null;
     }
   }
 
-  /** The steps to the state at `place`, and then to the wrong one. */
-  #tell(place: number): Finding {
-    const [, ...path] = this.#visited.pathTo(place);
-    const isAt = (place: number, state: ClusterState): boolean =>
-      this.#visited.isAt(place, this.#symmetry.canonical(state));
+  /** The steps to the state at `index`, and then to the wrong one. */
+  #tell(index: number): Finding {
+    const [, ...path] = this.#visited.pathTo(index);
+    const isAt = (index: number, state: ClusterState): boolean =>
+      this.#visited.isAt(index, this.#symmetry.canonical(state));
     return tellPath(this.#first, path, isAt, this.#successors, this.#outcomes);
   }
 

@@ -34,7 +34,7 @@ const deliverCode = 32;
 
 /** Inputs as numbers: first those of `localKinds`, then proposals by their position, then messages. */
 export const codeOfLocal = (kind: (typeof localKinds)[number]): number => localKinds.indexOf(kind);
-export const codeOfProposal = (place: number): number => proposeCode + place;
+export const codeOfProposal = (index: number): number => proposeCode + index;
 export const codeOfDelivery = (message: number): number => deliverCode + message;
 
 /** All states of nodes, messages and histories that were met, and the transitions between them. */

@@ -116,6 +116,6 @@ export class Successors {
 }
 
 const used = (before: readonly number[], budget: Budget): readonly number[] => {
-  const place = budgets.indexOf(budget);
-  return before.with(place, (before[place] as number) + 1);
+  const index = budgets.indexOf(budget);
+  return before.with(index, (before[index] as number) + 1);
 };

@@ -20,7 +20,7 @@ export interface Finding {
 export function tellPath(
   first: ClusterState,
   path: readonly number[],
-  isAt: (place: number, state: ClusterState) => boolean,
+  isAt: (index: number, state: ClusterState) => boolean,
   successors: Successors,
   outcomes: Outcomes,
 ): Finding {
@@ -28,10 +28,10 @@ export function tellPath(
   let state = first;
   const tell = ({ node, code, costs }: Action): string =>
     `${outcomes.tell(state.nodes[node] as number, code)}${costs === "duplicates" ? " (and stays in flight)" : ""}`;
-  for (const place of path) {
+  for (const index of path) {
     const step = firstOf(successors.actions(state), (action) => {
       const next = successors.after(state, action);
-      return next !== null && isAt(place, next) ? next : null;
+      return next !== null && isAt(index, next) ? next : null;
     });
     if (step === null) throw new Error("a known state can't be reached again");
     lines.push(

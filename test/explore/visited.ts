@@ -1,5 +1,5 @@
 /**
- * The states that were met. Each one is a fingerprint of 64 bits and the place of the state that led to it.
+ * The states that were met. Each one is a fingerprint of 64 bits and the index of the state that led to it.
  * Two states with the same fingerprint would count as one. With n states the odds of that are below n² / 2⁶⁵:
  * one in a thousand for 100 million.
  */
@@ -7,7 +7,7 @@ export class Visited {
   #high = new Uint32Array(1 << 16);
   #low = new Uint32Array(1 << 16);
   #parents = new Uint32Array(1 << 16);
-  /** Places, plus one, by fingerprint: open addressing, at most half full. */
+  /** Indexes, plus one, by fingerprint: open addressing, at most half full. */
   #table = new Uint32Array(1 << 17);
   #size = 0;
 
@@ -15,7 +15,7 @@ export class Visited {
     return this.#size;
   }
 
-  /** The place of a new state; null: it was met before. */
+  /** The index of a new state; null: it was met before. */
   add(numbers: readonly number[], parent: number): number | null {
     const { high, low } = fingerprint(numbers);
     let slot = this.#slotOf(high, low);
@@ -24,24 +24,24 @@ export class Visited {
       this.#grow();
       slot = this.#slotOf(high, low);
     }
-    const place = this.#size++;
-    this.#high[place] = high;
-    this.#low[place] = low;
-    this.#parents[place] = parent;
-    this.#table[slot] = place + 1;
-    return place;
+    const index = this.#size++;
+    this.#high[index] = high;
+    this.#low[index] = low;
+    this.#parents[index] = parent;
+    this.#table[slot] = index + 1;
+    return index;
   }
 
-  /** Whether the state at `place` is this one. */
-  isAt(place: number, numbers: readonly number[]): boolean {
+  /** Whether the state at `index` is this one. */
+  isAt(index: number, numbers: readonly number[]): boolean {
     const { high, low } = fingerprint(numbers);
-    return this.#high[place] === high && this.#low[place] === low;
+    return this.#high[index] === high && this.#low[index] === low;
   }
 
-  /** The places from the first state to this one. A first state is its own parent. */
-  pathTo(place: number): readonly number[] {
-    const path = [place];
-    for (let at = place; at !== this.#parents[at]; path.push(at)) at = this.#parents[at] as number;
+  /** The indexes from the first state to this one. A first state is its own parent. */
+  pathTo(index: number): readonly number[] {
+    const path = [index];
+    for (let at = index; at !== this.#parents[at]; path.push(at)) at = this.#parents[at] as number;
     return path.reverse();
   }
 
@@ -49,8 +49,8 @@ export class Visited {
     const mask = this.#table.length - 1;
     let slot = low & mask;
     for (;;) {
-      const place = (this.#table[slot] as number) - 1;
-      if (place === -1 || (this.#high[place] === high && this.#low[place] === low)) return slot;
+      const index = (this.#table[slot] as number) - 1;
+      if (index === -1 || (this.#high[index] === high && this.#low[index] === low)) return slot;
       slot = (slot + 1) & mask;
     }
   }
@@ -60,8 +60,8 @@ export class Visited {
     this.#low = doubled(this.#low);
     this.#parents = doubled(this.#parents);
     this.#table = new Uint32Array(2 * this.#table.length);
-    for (let place = 0; place < this.#size; place++) {
-      this.#table[this.#slotOf(this.#high[place] as number, this.#low[place] as number)] = place + 1;
+    for (let index = 0; index < this.#size; index++) {
+      this.#table[this.#slotOf(this.#high[index] as number, this.#low[index] as number)] = index + 1;
     }
   }
 }

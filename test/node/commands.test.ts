@@ -119,7 +119,7 @@ describe("steps of a restore that are asked for together", () => {
 describe("appends that arrive while the disk writes", () => {
   const waiting = [1, 2, 3].map(() => append());
 
-  it("share one entry, and each learns its own place", () => {
+  it("share one entry, and each learns its own position", () => {
     const leader = new Leader([1]);
     leader.run(create);
     leader.ask(append());

@@ -119,7 +119,7 @@ describe("a subscriber of a log", () => {
 });
 
 describe("many subscribers of one log", () => {
-  it("cost one read for each place where some of them are", () => {
+  it("cost one read for each position where some of them are", () => {
     const together = upTo(50).map(() => listen());
     const behind = listen({ credit: 0 });
     const read = vi.spyOn(replica(), "page");

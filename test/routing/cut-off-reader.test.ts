@@ -31,7 +31,7 @@ test.each(waits)("%s waits and reads on at the node that confirmed its first pag
   expect(socketsAt(api)).toEqual(new Set([2]));
 });
 
-test.each(waits)("%s does so too if the client's place is not known", async (path) => {
+test.each(waits)("%s does so too if the client's location is not known", async (path) => {
   const api = await withNodeCutOff();
   await api.send("GET", path);
   expect(socketsAt(api)).toEqual(new Set(readAt(api)));

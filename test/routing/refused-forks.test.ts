@@ -29,7 +29,7 @@ async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {})
     nodes: world.nodes(env),
     deadline: world.now() + 10_000,
     beganAt: null,
-    place: null,
+    location: null,
     carried,
   };
   try {

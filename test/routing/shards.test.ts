@@ -214,7 +214,7 @@ describe("a fork whose name belongs to another shard", () => {
       random: () => 0,
       sleep: async () => {},
     });
-    const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, place: null };
+    const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, location: null };
     const main = firstShard(call.env);
     const ask = nodes.ask.bind(nodes);
     nodes.ask = (address, request, options) => {

@@ -24,8 +24,8 @@ describe.each(stories)("the story “$title”", ({ story }) => {
     playThrough(film);
     const { run } = film;
     expect(run.isOver).toBe(true);
-    for (const { text, place } of run.world.client.records) {
-      if (place !== null) expect(textsOf(run)[place]).toBe(text);
+    for (const { text, position } of run.world.client.records) {
+      if (position !== null) expect(textsOf(run)[position]).toBe(text);
     }
     expect(new Set(textsOf(run)).size).toBe(textsOf(run).length);
   });
@@ -36,8 +36,8 @@ describe.each(deaths)("when the leader dies $title", (story) => {
     const film = new Film(story);
     playThrough(film);
     expect(film.run.world.client.records).toMatchObject([
-      { text: "A", place: 0 },
-      { text: "B", place: 1 },
+      { text: "A", position: 0 },
+      { text: "B", position: 1 },
     ]);
     film.act({ kind: "start", node: 1 });
     film.play(LONG);

@@ -1,14 +1,14 @@
 /**
  * What the server and `resumableTransport` agree on. An answer travels as server-sent events in the format of the AI SDK. The id
- * of each event is a place: `ANSWER:SEQ`, the answer's id and the number of its next record.
+ * of each event is a position: `ANSWER:SEQ`, the answer's id and the number of its next record.
  */
 import type { ChatMessage } from "./messages.ts";
 
-/** The header of a response that has the place where its events begin. */
+/** The header of a response that has the position where its events begin. */
 export const answerHeader = "Timberline-Answer";
 
-/** The parameter of a URL that asks for a place, or for `newest`: the chat's newest answer, even if it has ended. */
-export const placeParameter = "answer";
+/** The parameter of a URL that asks for a position, or for `newest`: the chat's newest answer, even if it has ended. */
+export const positionParameter = "answer";
 
 /** The parameter of a URL that makes a request one about the chat's messages, and not about an answer. */
 export const messagesParameter = "messages";

@@ -1,7 +1,7 @@
 /** The requests and responses that `Answers` and `chatRoute` have in common. */
 import { isProblem } from "../errors.ts";
 import type { Answer } from "./answer.ts";
-import { answerHeader, bodyOf, lastLine, placeParameter } from "./events.ts";
+import { answerHeader, bodyOf, lastLine, positionParameter } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
 
 /** A request that gets a 4xx. The page shows the message. */
@@ -38,7 +38,8 @@ export interface Position {
 }
 
 export function positionIn(request: Request): Position {
-  const named = request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(placeParameter);
+  const named =
+    request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(positionParameter);
   const found = /^(?:newest|([0-9a-f]{24}):(\d{1,15}))$/.exec(named ?? "newest");
   if (found === null) throw noSuchEvent();
   return { id: found[1], from: Number(found[2] ?? 0), evenIfEnded: named !== null };

@@ -6,7 +6,7 @@ import {
   lastLine,
   lastParameter,
   messagesParameter,
-  placeParameter,
+  positionParameter,
   versionOf,
 } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
@@ -68,7 +68,7 @@ const attemptsMax = 30;
 /** An answer that a page shows. */
 interface Shown {
   /** The id of the last event. */
-  place: string;
+  position: string;
   isComplete: boolean;
   /** The request that found the answer, without its body and its signal. */
   readonly request: RequestInit;
@@ -125,14 +125,17 @@ class Viewer {
     // If this fails, the server refuses the question.
     if (shown?.isComplete === false) await this.#stop(shown).catch(() => {});
     init.signal?.throwIfAborted();
-    return this.#send(withQuery(withQuery(url, this.#loaded), shown === null ? "" : placeQuery(shown)), init);
+    return this.#send(
+      withQuery(withQuery(url, this.#loaded), shown === null ? "" : positionQuery(shown)),
+      init,
+    );
   }
 
   /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
   async #look(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     if (shown?.isComplete === true) return this.#send(url, init);
-    const query = shown === null ? this.#loaded : placeQuery(shown).replace(/\d+$/, "0");
+    const query = shown === null ? this.#loaded : positionQuery(shown).replace(/\d+$/, "0");
     return this.#send(withQuery(url, query), init);
   }
 
@@ -143,7 +146,7 @@ class Viewer {
     signal: AbortSignal,
   ): AsyncGenerator<string, void, undefined> {
     for (let response: Response | null = first, attempt = 1; ; response = null, attempt += 1) {
-      const { place } = shown;
+      const { position } = shown;
       let failure: unknown;
       try {
         response ??= await within(this.#sendAgain(shown, { method: "GET", signal }), signal);
@@ -157,7 +160,7 @@ class Viewer {
         throw new Error(
           `The rest of the answer is not available: ${response.status} ${await response.text()}`,
         );
-      if (shown.place !== place) attempt = 0;
+      if (shown.position !== position) attempt = 0;
       // At a `TypeError` with the word "network", the AI SDK resumes when the page becomes visible again.
       if (attempt === attemptsMax)
         throw new TypeError("The network has lost the answer.", { cause: failure });
@@ -166,7 +169,7 @@ class Viewer {
   }
 
   /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
-  async #sendAgain(shown: Shown | null, init: RequestInit, query = placeQuery(shown)): Promise<Response> {
+  async #sendAgain(shown: Shown | null, init: RequestInit, query = positionQuery(shown)): Promise<Response> {
     const { headers: given, credentials: mode } = this.#options;
     const credentials = await (typeof mode === "function" ? mode() : mode);
     const headers = new Headers(shown?.request.headers);
@@ -191,14 +194,14 @@ class Viewer {
   }
 }
 
-const placeQuery = (shown: Shown | null): string => `${placeParameter}=${shown?.place ?? "newest"}`;
+const positionQuery = (shown: Shown | null): string => `${positionParameter}=${shown?.position ?? "newest"}`;
 const withQuery = (url: string, query: string): string =>
   query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
 
 function shownIn(response: Response, init: RequestInit): Shown | null {
   const request = { ...init, body: null, signal: null };
-  const place = response.headers.get(answerHeader);
-  return place === null ? null : { place, isComplete: false, request };
+  const position = response.headers.get(answerHeader);
+  return position === null ? null : { position, isComplete: false, request };
 }
 
 /** Whether another attempt would get the same status. 204 means that the answer was deleted. */
@@ -221,7 +224,7 @@ async function* eventsOf(
       rest = events.pop() ?? "";
       for (const event of events) {
         const [first = ""] = event.split("\n", 1);
-        if (first.startsWith("id: ")) shown.place = first.slice(4);
+        if (first.startsWith("id: ")) shown.position = first.slice(4);
         if (first === lastLine) shown.isComplete = true;
         yield `${event}\n\n`;
       }

@@ -119,8 +119,8 @@ export function limitsText({
   return texts.filter(Boolean).join(", ");
 }
 
-/** Where nodes can live, and the places as people call them. The best connected ones come first. */
-export const places: Readonly<Record<Region, string>> = {
+/** Where nodes can live, and what people call these regions. The best connected ones come first. */
+export const regionNames: Readonly<Record<Region, string>> = {
   wnam: "western North America",
   enam: "eastern North America",
   weur: "western Europe",

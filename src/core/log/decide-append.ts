@@ -48,9 +48,9 @@ export function decideFirstAppend(command: AppendCommand, now: number, home: Hom
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
   const { name, count, records, producer, writerSeq, closes } = command;
-  const place = { start: toSeq(0), bytes: 0, timestamp: now };
+  const position = { start: toSeq(0), bytes: 0, timestamp: now };
   const state: LogState = {
-    ...plainState(place.start, now),
+    ...plainState(position.start, now),
     ...slotToStore(name, home),
     ...(closes && { closed: true, closedBy: producer }),
     contentType: command.creates === "typed" ? command.contentType : null,
@@ -58,9 +58,9 @@ export function decideFirstAppend(command: AppendCommand, now: number, home: Hom
     isAutoCreated: true,
   };
   return propose(
-    { kind: "create", name, ...place, state, batch: { count, records }, producer },
+    { kind: "create", name, ...position, state, batch: { count, records }, producer },
     (index, term) => ({
-      ...appended({ ...place, count }, index, term, producer?.seq ?? null, closes),
+      ...appended({ ...position, count }, index, term, producer?.seq ?? null, closes),
       created: true,
     }),
   );

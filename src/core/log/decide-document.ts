@@ -61,7 +61,7 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   const present = appSnapshotOf(life.id, view);
   if (present !== null && present.before >= before)
     return answer({ kind: "snapshot", before: present.before, stored: false });
-  // A name's new life begins at the old life's tail. A snapshot at that place has the state of the old life.
+  // A name's new life begins at the old life's tail. A snapshot at that position has the state of the old life.
   const isOfOldLife = before === start && start > 0 && fork === null && restored === null;
   if (before < earliest || isOfOldLife) return refuse({ reason: "trimmed", earliest, tail });
   const entry = documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));

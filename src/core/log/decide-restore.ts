@@ -52,9 +52,9 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
     case "skip":
       return skip(step, subject);
     case "consumer":
-      return placeConsumer(step, subject);
+      return restoreConsumer(step, subject);
     case "snapshot":
-      return placeAppSnapshot(step, subject);
+      return restoreAppSnapshot(step, subject);
     case "finish":
       return finish(step, { ...subject, now: step.state.ttlSeconds === null ? step.timestamp : now });
   }
@@ -162,14 +162,14 @@ function skip({ to }: SkipStep, subject: Subject): Decision {
   return proposed({ ...alteration(subject, gap(to, subject)), start: to }, to);
 }
 
-function placeConsumer({ consumer, position }: ConsumerStep, subject: Subject): Decision {
+function restoreConsumer({ consumer, position }: ConsumerStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (position > tail) return refuse({ reason: "beyond-tail", tail });
   const value = encodeConsumer({ position, lease: null });
   return proposed(documentEntry(subject, consumerKey(consumer), value), tail);
 }
 
-function placeAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
+function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
   return proposed(documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);

@@ -44,7 +44,7 @@ const volume = tuple<Volume>({
 });
 
 const state = { write: encodeLogState, read: (field: unknown) => decodeLogState(toBytes(field)) };
-const place = { log: toRaftIndex, start: toPosition, bytes: toNatural };
+const position = { log: toRaftIndex, start: toPosition, bytes: toNatural };
 
 /** The fields after an entry's tag and timestamp. A batch follows them. Appends are the hot path, and are coded by hand. */
 const codecs = {
@@ -55,10 +55,10 @@ const codecs = {
     state,
     producer: nullable(producerCodec),
   }),
-  delete: tuple({ name: toText, ...place, state }),
-  alter: tuple({ name: toText, ...place, trims: toBoolean, state, producer: nullable(producerCodec) }),
-  document: tuple({ ...place, key: toText, value: nullable(toBytes) }),
-  archive: tuple({ name: toText, ...place, state, volume }),
+  delete: tuple({ name: toText, ...position, state }),
+  alter: tuple({ name: toText, ...position, trims: toBoolean, state, producer: nullable(producerCodec) }),
+  document: tuple({ ...position, key: toText, value: nullable(toBytes) }),
+  archive: tuple({ name: toText, ...position, state, volume }),
 };
 
 /** The data of a Raft entry. */

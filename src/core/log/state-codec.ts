@@ -53,7 +53,7 @@ const stateCodec = tuple<StoredState>({
 
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
-/** The place of a state's slot, which the other optional fields follow. They are stored only if they are needed. */
+/** The index of a state's slot, which the other optional fields follow. They are stored only if they are needed. */
 const slotAt = 18;
 
 /** A log's state, as stored in its rows. */

@@ -30,7 +30,7 @@ export interface ProducerBatch {
   readonly timestamp: number;
 }
 
-/** The place of a batch, or of the batches of a volume, which count as one. */
+/** The position of a batch, or of the batches of a volume, which count as one. */
 export interface BatchMark {
   readonly start: Seq;
   readonly count: number;

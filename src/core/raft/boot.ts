@@ -4,7 +4,7 @@ import { resumeAsleep } from "./sleep.ts";
 import {
   adoptConfiguration,
   type Effects,
-  type PlacedConfiguration,
+  type IndexedConfiguration,
   resetElectionDeadline,
   type State,
 } from "./state.ts";
@@ -26,7 +26,7 @@ export interface RaftInit {
   readonly id: NodeId;
   readonly options: Options;
   /** The configuration that precedes the log, and its index. */
-  readonly base: PlacedConfiguration;
+  readonly base: IndexedConfiguration;
   readonly log: LogReader;
   /** Uniform in [0, 1). */
   readonly random: () => number;

@@ -24,7 +24,7 @@ export interface State {
   /** Uniform in [0, 1). */
   readonly random: () => number;
   /** The configuration that precedes the log, and its index: 0 at a bootstrap. */
-  readonly base: PlacedConfiguration;
+  readonly base: IndexedConfiguration;
 
   currentTerm: Term;
   votedFor: NodeId | null;
@@ -166,7 +166,7 @@ export interface Asker {
 }
 
 /** A configuration, and the index of its entry. */
-export interface PlacedConfiguration {
+export interface IndexedConfiguration {
   readonly configuration: Configuration;
   readonly index: Index;
 }
@@ -228,7 +228,7 @@ export function lowestConfigurationIndex(state: State): Index {
   return toIndex(before.index + 1);
 }
 
-function configurationAt({ log, base }: State, upTo: Index): PlacedConfiguration {
+function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguration {
   const entry = log.configuration(upTo);
   if (entry === null || entry.index <= base.index) return base;
   return { configuration: decodeConfiguration(entry.data), index: entry.index };

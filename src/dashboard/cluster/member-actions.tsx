@@ -1,7 +1,7 @@
 import type { MembersChange } from "../../client/cluster.ts";
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { toleranceText } from "../../client/wording/health.ts";
-import { elsewhere, places } from "../../client/wording/settings.ts";
+import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { count } from "../../client/wording/text.ts";
 import { useClusterNow } from "../cluster-now.tsx";
 import { useSession } from "../session.ts";
@@ -74,7 +74,7 @@ function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
 const regionsWithin: Readonly<Record<"eu" | "us" | "none", readonly Region[]>> = {
   eu: ["weur", "eeur"],
   us: ["wnam", "enam"],
-  none: Object.keys(places) as Region[],
+  none: Object.keys(regionNames) as Region[],
 };
 
 interface RegionFieldProps {
@@ -102,7 +102,7 @@ function RegionField({ others, proposed }: RegionFieldProps) {
             <optgroup key={group} label={group}>
               {members.map((region) => (
                 <option key={region} value={region} selected={region === proposed}>
-                  {places[region]} ({region})
+                  {regionNames[region]} ({region})
                 </option>
               ))}
             </optgroup>

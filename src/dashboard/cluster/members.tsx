@@ -1,6 +1,6 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { storageShare } from "../../client/wording/health.ts";
-import { places } from "../../client/wording/settings.ts";
+import { regionNames } from "../../client/wording/settings.ts";
 import { size } from "../../client/wording/text.ts";
 import type { Look } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
@@ -36,7 +36,7 @@ export function Members({ status, rates }: MembersProps) {
 
 const regionOf = ({ region }: ClusterMember) => (
   <>
-    <span class="place">{places[region as Region]}</span> <span class="soft">{region}</span>
+    <span class="location">{regionNames[region as Region]}</span> <span class="soft">{region}</span>
   </>
 );
 

@@ -49,7 +49,7 @@ const north = 74;
 const west = -178;
 
 /** The rough position of the platform's data centres in each region: longitude and latitude. */
-const places: Readonly<Record<Region, readonly [number, number]>> = {
+const locations: Readonly<Record<Region, readonly [number, number]>> = {
   wnam: [-120, 40],
   enam: [-78, 40],
   sam: [-47, -22],
@@ -77,7 +77,7 @@ const apart = 18;
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
-    const [longitude, latitude] = places[member.region as Region];
+    const [longitude, latitude] = locations[member.region as Region];
     // East of `weur` there is no room: `eeur` is there.
     const aside = before * (member.region === "weur" ? -apart : apart);
     return { member, x: longitude - west + step + aside, y: north - latitude + step };

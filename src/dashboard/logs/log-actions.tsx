@@ -12,9 +12,9 @@ export function changesOf(log: Log, description: LogDescription, { allows }: Acc
   ].map((changeOf) => changeOf(log, description));
 }
 
-/** The attributes of a field for a place among the records of a log. */
-const placeField = (min: number, max: number) =>
-  ({ name: "place", type: "number", required: true, min, max }) as const;
+/** The attributes of a field for a position among the records of a log. */
+const seqField = (min: number, max: number) =>
+  ({ name: "position", type: "number", required: true, min, max }) as const;
 
 const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
   name: "Fork",
@@ -22,11 +22,11 @@ const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
   fields: (
     <>
       <Field label="Name of the new log" name="name" required />
-      <Field label="With the records before" {...placeField(earliest, tail)} defaultValue={tail} />
+      <Field label="With the records before" {...seqField(earliest, tail)} defaultValue={tail} />
     </>
   ),
-  run: async ({ name = "", place }) => {
-    await log.fork(name.trim(), { until: Number(place) });
+  run: async ({ name = "", position }) => {
+    await log.fork(name.trim(), { until: Number(position) });
     location.hash = logAddress(name.trim());
   },
 });
@@ -56,10 +56,10 @@ const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
 const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({
   name: "Trim",
   says: "Drops the oldest records for good. The others keep their numbers.",
-  fields: <Field label="Drop all records before" {...placeField(earliest, tail)} defaultValue={earliest} />,
+  fields: <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />,
   isFinal: true,
   isDisabled: earliest === tail,
-  run: ({ place }) => log.trim(Number(place)),
+  run: ({ position }) => log.trim(Number(position)),
 });
 
 const close = (log: Log, { closed }: LogDescription): Change => ({

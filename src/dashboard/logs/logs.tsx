@@ -29,8 +29,8 @@ type Order = keyof typeof orders;
 /** How often a page is asked for, ms: less often if the order needs all logs. Asking wakes no node. */
 const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
 
-/** A place in the list of logs. */
-interface ListPlace {
+/** A position in the list of logs. */
+interface ListPosition {
   readonly order: Order;
   /** The prefix of the names; null: the token's prefix. */
   readonly prefix: string | null;
@@ -39,7 +39,7 @@ interface ListPlace {
   readonly cursors: readonly string[];
 }
 
-const start: ListPlace = { order: "name", prefix: null, contains: "", cursors: [] };
+const start: ListPosition = { order: "name", prefix: null, contains: "", cursors: [] };
 
 interface ListedLog extends LogDescription {
   /** Records a second since the previous answer; null: that answer did not have this log. */
@@ -47,18 +47,18 @@ interface ListedLog extends LogDescription {
 }
 
 interface LogsAt extends LogsPage {
-  readonly place: ListPlace;
+  readonly position: ListPosition;
   readonly logs: readonly ListedLog[];
 }
 
 /** All logs, a page at a time, found by their names, their size or their last change. */
 function LogList() {
-  // The browser's history keeps the place, so that Back from a log returns to it.
-  const [place, setPlace] = useState<ListPlace>(history.state ?? start);
-  const { value, error } = useLogs(place);
-  const go = (next: ListPlace): void => {
+  // The browser's history keeps the position, so that Back from a log returns to it.
+  const [position, setPosition] = useState<ListPosition>(history.state ?? start);
+  const { value, error } = useLogs(position);
+  const go = (next: ListPosition): void => {
     history.replaceState(next, "");
-    setPlace(next);
+    setPosition(next);
   };
   return (
     <>
@@ -66,18 +66,18 @@ function LogList() {
         <h1 class="grow">Logs</h1>
         <NewLog prefix={value?.prefix ?? ""} />
       </div>
-      <Search place={place} prefix={place.prefix ?? value?.prefix ?? ""} go={go} />
+      <Search position={position} prefix={position.prefix ?? value?.prefix ?? ""} go={go} />
       <Failure of={error} />
       {value && value.logs.length > 0 && <Table columns={columns} rows={value.logs} by="name" />}
       <div role="status" class="soft">
-        {value?.place === place && value.logs.length === 0 && <NothingFound at={place} />}
+        {value?.position === position && value.logs.length === 0 && <NothingFound at={position} />}
       </div>
-      {value && <Pager at={value} isCurrent={value.place === place} go={go} />}
+      {value && <Pager at={value} isCurrent={value.position === position} go={go} />}
     </>
   );
 }
 
-function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPlace }) {
+function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPosition }) {
   if (cursors.length > 0) return <p>There are no more logs.</p>;
   if (contains || prefix) return <p>No log has such a name.</p>;
   const target = `--url ${url.href.replace(/\/$/, "")}`;
@@ -90,16 +90,16 @@ function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: List
 }
 
 interface SearchProps {
-  readonly place: ListPlace;
+  readonly position: ListPosition;
   readonly prefix: string;
-  readonly go: (place: ListPlace) => void;
+  readonly go: (position: ListPosition) => void;
 }
 
-function Search({ place, prefix, go }: SearchProps) {
-  const [typed, setTyped] = useState<Partial<ListPlace>>({});
+function Search({ position, prefix, go }: SearchProps) {
+  const [typed, setTyped] = useState<Partial<ListPosition>>({});
   useEffect(() => {
     if (Object.keys(typed).length === 0) return;
-    const timer = setTimeout(() => go({ ...place, ...typed, cursors: [] }), typingMs);
+    const timer = setTimeout(() => go({ ...position, ...typed, cursors: [] }), typingMs);
     return () => clearTimeout(timer);
   }, [typed]);
   return (
@@ -109,7 +109,7 @@ function Search({ place, prefix, go }: SearchProps) {
         class="grow"
         aria-label="Logs whose names contain"
         placeholder="Search names"
-        value={typed.contains ?? place.contains}
+        value={typed.contains ?? position.contains}
         onInput={({ currentTarget }) => setTyped({ ...typed, contains: currentTarget.value.trim() })}
       />
       <input
@@ -122,8 +122,10 @@ function Search({ place, prefix, go }: SearchProps) {
       />
       <select
         aria-label="Order"
-        value={place.order}
-        onChange={({ currentTarget }) => go({ ...place, order: currentTarget.value as Order, cursors: [] })}
+        value={position.order}
+        onChange={({ currentTarget }) =>
+          go({ ...position, order: currentTarget.value as Order, cursors: [] })
+        }
       >
         {Object.entries(orders).map(([order, name]) => (
           <option key={order} value={order}>
@@ -162,14 +164,14 @@ interface PagerProps {
   readonly at: LogsAt;
   /** The page that was asked for last has arrived. */
   readonly isCurrent: boolean;
-  readonly go: (place: ListPlace) => void;
+  readonly go: (position: ListPosition) => void;
 }
 
-function Pager({ at: { place, cursor }, isCurrent, go }: PagerProps) {
-  const { cursors } = place;
+function Pager({ at: { position, cursor }, isCurrent, go }: PagerProps) {
+  const { cursors } = position;
   if (cursors.length === 0 && cursor === null) return null;
   const turn = (to: readonly string[]): void => {
-    go({ ...place, cursors: to });
+    go({ ...position, cursors: to });
     scrollTo(0, 0);
   };
   const button = (label: string, to: readonly string[] | null) => (
@@ -215,10 +217,10 @@ function NewLog({ prefix }: { readonly prefix: string }) {
 type PageAt = (cursor: string | undefined, limit: number) => Promise<LogsPage>;
 
 /** Polls a page of the list. */
-function useLogs(place: ListPlace): Asked<LogsAt> {
+function useLogs(position: ListPosition): Asked<LogsAt> {
   const { client } = useSession();
   const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
-  const { order, prefix, contains, cursors } = place;
+  const { order, prefix, contains, cursors } = position;
   const ask = async (signal: AbortSignal): Promise<LogsAt> => {
     const pageAt: PageAt = (cursor, limit) =>
       client.logsPage({
@@ -237,9 +239,9 @@ function useLogs(place: ListPlace): Asked<LogsAt> {
     };
     const logs = page.logs.map((log) => ({ ...log, rate: rateOf(log) }));
     before.current = new Map(logs.map(({ name, tail }) => [name, { tail, at }]));
-    return { ...page, logs, place };
+    return { ...page, logs, position };
   };
-  return useAnswer(ask, place, everyMs[order]);
+  return useAnswer(ask, position, everyMs[order]);
 }
 
 /**

@@ -44,7 +44,7 @@ interface WholeProps {
 }
 
 function Whole({ record, comesIntoView }: WholeProps) {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers);
   const { json, text: line } = record;
@@ -53,10 +53,10 @@ function Whole({ record, comesIntoView }: WholeProps) {
     [record],
   );
   useLayoutEffect(() => {
-    if (comesIntoView) place.current?.closest("li")?.scrollIntoView({ block: "nearest" });
+    if (comesIntoView) container.current?.closest("li")?.scrollIntoView({ block: "nearest" });
   }, []);
   return (
-    <div class="whole" ref={place}>
+    <div class="whole" ref={container}>
       {headers.length > 0 && (
         <dl>
           {headers.map(([name, value]) => (

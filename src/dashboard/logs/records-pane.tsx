@@ -10,7 +10,7 @@ import { useSession } from "../session.ts";
 import { Check, Failure, submitTo } from "../widgets.tsx";
 import { contains, RecordItem, type ShownRecord, shownOf } from "./record-item.tsx";
 
-/** The records of a log: as they come, or from any place. */
+/** The records of a log: as they come, or from any position. */
 export function RecordsPane(reading: Reading) {
   const [filter, setFilter] = useState("");
   const [isOpen, setOpen] = useState(false);
@@ -118,12 +118,14 @@ function emptyText({ kind, records, isLoaded, description }: Reading, filter: st
 /** Goes to a record by its number, or to the first record since a given time. */
 function GoTo({ go }: Reading) {
   const check = (input: HTMLInputElement): void =>
-    input.setCustomValidity(placeIn(input.value) === null ? "A number, or a time like 2026-01-31 08:00" : "");
-  const submit = submitTo(({ place = "" }) => go({ kind: "page", from: placeIn(place) ?? 0 }));
+    input.setCustomValidity(
+      positionIn(input.value) === null ? "A number, or a time like 2026-01-31 08:00" : "",
+    );
+  const submit = submitTo(({ position = "" }) => go({ kind: "page", from: positionIn(position) ?? 0 }));
   return (
     <form class="row go-to" onSubmit={submit}>
       <input
-        name="place"
+        name="position"
         aria-label="Go to a record number, or a time"
         placeholder="Number or time"
         required
@@ -136,7 +138,7 @@ function GoTo({ go }: Reading) {
 }
 
 /** Parses a record number or a time; null if the text is neither. A time without a zone is local. */
-function placeIn(text: string): Position | null {
+function positionIn(text: string): Position | null {
   const number = text.replace(/[\s,]/g, "");
   if (/^\d+$/.test(number)) return Number(number);
   const [, date, clock = "00:00"] = /^([\d-]+)(?:[ T]([\d:]+))?$/.exec(text.trim()) ?? [];
@@ -154,10 +156,10 @@ const beginBytes = 2_097_152;
 /** How long live records are collected before they appear, ms. */
 const flushMs = 200;
 
-/** What is shown: the end of the log as it grows, that end while it is paused, or a page at another place. */
-type Place = { readonly kind: "live" | "paused" } | PagePlace;
+/** What is shown: the end of the log as it grows, that end while it is paused, or a page at another position. */
+type Viewport = { readonly kind: "live" | "paused" } | PageViewport;
 
-interface PagePlace {
+interface PageViewport {
   readonly kind: "page";
   readonly from: Position;
   readonly until?: number;
@@ -178,31 +180,31 @@ type Show = (part: Partial<Shown>) => void;
 const notLoaded = { isLoaded: false, isClosed: false, error: undefined };
 
 interface Reading extends Shown {
-  readonly kind: Place["kind"];
+  readonly kind: Viewport["kind"];
   /** The description of the log, with the news of the live records. */
   readonly description: LogDescription;
-  readonly go: (place: Place) => void;
+  readonly go: (viewport: Viewport) => void;
 }
 
 /** The records of a log that a person reads, and the moves to other records. Any node serves them, even without a leader. */
 export function useRecords(log: Log, description: LogDescription): Reading {
-  const [place, setPlace] = useState<Place>({ kind: "live" });
+  const [viewport, setViewport] = useState<Viewport>({ kind: "live" });
   const [shown, setShown] = useState<Shown>({ records: [], ...notLoaded });
   useEffect(() => {
-    if (place.kind === "paused") return;
+    if (viewport.kind === "paused") return;
     const stop = new AbortController();
     const show: Show = (part) => {
       if (!stop.signal.aborted) setShown((before) => ({ ...before, ...part, isLoaded: true }));
     };
     setShown((before) => ({ ...before, ...notLoaded }));
     const reading =
-      place.kind === "page"
-        ? readPlace(log, place, stop.signal, show)
+      viewport.kind === "page"
+        ? readViewport(log, viewport, stop.signal, show)
         : followEnd(log, firstCount(description), stop.signal, show);
     reading.catch((error) => show({ error }));
     return () => stop.abort();
-  }, [log.name, place]);
-  return { ...shown, kind: place.kind, description: withNews(description, shown), go: setPlace };
+  }, [log.name, viewport]);
+  return { ...shown, kind: viewport.kind, description: withNews(description, shown), go: setViewport };
 }
 
 /** Updates a description from the live records, which are newer than the last poll. */
@@ -245,9 +247,9 @@ async function followEnd(log: Log, length: number, signal: AbortSignal, show: Sh
   }
 }
 
-async function readPlace(
+async function readViewport(
   log: Log,
-  { from, until }: PagePlace,
+  { from, until }: PageViewport,
   signal: AbortSignal,
   show: Show,
 ): Promise<void> {

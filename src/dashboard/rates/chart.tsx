@@ -50,12 +50,12 @@ interface PlotProps extends Pick<ChartProps, "points"> {
 
 /** The lines themselves. The caption has the same in words. */
 function Plot({ lines, points, onPoint }: PlotProps) {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | null>(null);
   const valuesOf = (line: string) => points.map(({ values }) => values[line] ?? null);
   const data: UPlot.AlignedData = [points.map(({ at }) => at), ...lines.map(valuesOf)];
   useEffect(() => {
-    const home = place.current;
+    const home = container.current;
     if (home === null) return;
     const created = new UPlot(optionsFor(home, { lines, onPoint }), data, home);
     plot.current = created;
@@ -67,7 +67,7 @@ function Plot({ lines, points, onPoint }: PlotProps) {
     };
   }, []);
   useEffect(() => plot.current?.setData(data), [points]);
-  return <div ref={place} class="plot" aria-hidden="true" />;
+  return <div ref={container} class="plot" aria-hidden="true" />;
 }
 
 const timeOf = (at: number): string => clockOf(at * 1_000);

@@ -6,7 +6,7 @@ import { costMs, type RateLimiter } from "../../protocol/transport/rate-limiter.
 import type { ObjectStore } from "../host.ts";
 
 /** A part of a volume, and where it is. */
-export interface PlacedPart {
+export interface PartLocation {
   /** The name of the volume's object. */
   readonly name: string;
   readonly offset: number;
@@ -26,7 +26,7 @@ export interface PartsReader {
 }
 
 interface Fetch {
-  readonly places: readonly PlacedPart[];
+  readonly locations: readonly PartLocation[];
   readonly reader: PartsReader;
 }
 
@@ -55,8 +55,8 @@ export class PartCache {
   }
 
   /** The entries of a part; null: it must be fetched. */
-  entries(place: PlacedPart): readonly Entry[] | null {
-    const key = keyOf(place);
+  entries(location: PartLocation): readonly Entry[] | null {
+    const key = keyOf(location);
     const found = this.#parts.get(key);
     if (found === undefined) return null;
     this.#parts.delete(key);
@@ -65,9 +65,9 @@ export class PartCache {
   }
 
   /** Fetches parts for a reader. Tenants take turns. */
-  fetch(places: readonly PlacedPart[], reader: PartsReader): void {
+  fetch(locations: readonly PartLocation[], reader: PartsReader): void {
     const queue = this.#waiting.get(reader.tenant) ?? [];
-    queue.push({ places, reader });
+    queue.push({ locations, reader });
     this.#waiting.set(reader.tenant, queue);
     this.#goOn();
   }
@@ -89,13 +89,13 @@ export class PartCache {
     this.#isStarting = false;
   }
 
-  #start({ places, reader }: Fetch): void {
+  #start({ locations, reader }: Fetch): void {
     this.#underWay += 1;
-    const hasPaid = places.some((place) => !this.#parts.has(keyOf(place)));
-    const found = new Map<PlacedPart, readonly Entry[] | null>();
-    const settle = (place: PlacedPart, entries: readonly Entry[] | null): void => {
-      found.set(place, entries);
-      if (found.size < places.length) return;
+    const hasPaid = locations.some((location) => !this.#parts.has(keyOf(location)));
+    const found = new Map<PartLocation, readonly Entry[] | null>();
+    const settle = (location: PartLocation, entries: readonly Entry[] | null): void => {
+      found.set(location, entries);
+      if (found.size < locations.length) return;
       this.#underWay = lowered(this.#underWay, 1, "the reads of volumes under way");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
       reader.done(
@@ -104,16 +104,17 @@ export class PartCache {
       );
       this.#goOn();
     };
-    for (const place of places) this.#read(place, reader.tenant, (entries) => settle(place, entries));
+    for (const location of locations)
+      this.#read(location, reader.tenant, (entries) => settle(location, entries));
   }
 
-  #read(place: PlacedPart, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
-    const there = this.entries(place);
+  #read(location: PartLocation, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
+    const there = this.entries(location);
     if (there !== null || this.#store === null) {
       done(there);
       return;
     }
-    const { name, offset, part } = place;
+    const { name, offset, part } = location;
     this.#limiter?.charge(tenant, costMs.request + part.length * costMs.byteSent);
     this.#store.get(name, offset, part.length, (bytes) => {
       const isIntact = bytes !== null && isIntactPart(bytes, part);
@@ -122,10 +123,10 @@ export class PartCache {
     });
   }
 
-  #add(place: PlacedPart, entries: readonly Entry[]): void {
-    if (this.entries(place) !== null) return;
-    const { length } = place.part;
-    this.#parts.set(keyOf(place), { entries, length });
+  #add(location: PartLocation, entries: readonly Entry[]): void {
+    if (this.entries(location) !== null) return;
+    const { length } = location.part;
+    this.#parts.set(keyOf(location), { entries, length });
     this.#bytes += length;
     for (const [key, oldest] of this.#parts) {
       if (this.#bytes <= bytesMax) break;
@@ -135,4 +136,4 @@ export class PartCache {
   }
 }
 
-const keyOf = ({ name, offset }: PlacedPart): string => `${offset}:${name}`;
+const keyOf = ({ name, offset }: PartLocation): string => `${offset}:${name}`;

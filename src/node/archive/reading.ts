@@ -5,17 +5,17 @@ import type { LogView } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import type { PartCache, PlacedPart } from "./part-cache.ts";
+import type { PartCache, PartLocation } from "./part-cache.ts";
 
 /** A read needs these parts of volumes, which must be fetched first. */
 export class PartsMissing extends Error {
   readonly kind = "parts-missing";
-  readonly places: readonly PlacedPart[];
+  readonly locations: readonly PartLocation[];
 
-  constructor(places: readonly PlacedPart[]) {
+  constructor(locations: readonly PartLocation[]) {
     super("parts of volumes must be fetched");
     this.name = "PartsMissing";
-    this.places = places;
+    this.locations = locations;
   }
 }
 
@@ -81,10 +81,10 @@ export class Reading {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;
     // So far only the record's volume is known.
-    for (const place of partsFrom(this.view, span.log, found)) {
-      if (place.part.timestamp < timestamp) continue;
-      const entries = this.#cache.entries(place);
-      if (entries === null) throw new PartsMissing([place]);
+    for (const location of partsFrom(this.view, span.log, found)) {
+      if (location.part.timestamp < timestamp) continue;
+      const entries = this.#cache.entries(location);
+      if (entries === null) throw new PartsMissing([location]);
       const batch = entries.map(toStoredBatch).find((it) => it.timestamp >= timestamp);
       return toSeq(Math.min(span.until, Math.max(found, batch?.start ?? found)));
     }
@@ -95,19 +95,19 @@ export class Reading {
   *#archived(range: Omit<BatchRange, "upTo">, until: number): Iterable<Entry> {
     const { log, from } = range;
     const parts = partsFrom(this.view, log, from);
-    const used: PlacedPart[] = [];
+    const used: PartLocation[] = [];
     for (let next: number = from; next < until; ) {
-      const place = parts.next();
-      if (place.done === true) throw lost(log, next);
-      used.push(place.value);
-      const entries = this.#cache.entries(place.value);
+      const location = parts.next();
+      if (location.done === true) throw lost(log, next);
+      used.push(location.value);
+      const entries = this.#cache.entries(location.value);
       // All parts of the page are fetched together. Otherwise one could push another out of the cache.
-      if (entries === null) throw new PartsMissing([...used, ...upcoming(parts, place.value, range)]);
+      if (entries === null) throw new PartsMissing([...used, ...upcoming(parts, location.value, range)]);
       for (const entry of entriesFrom(entries, from)) {
         if (toStoredBatch(entry).start >= until) return;
         yield entry;
       }
-      next = place.value.part.until;
+      next = location.value.part.until;
     }
   }
 }
@@ -132,7 +132,7 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
 }
 
 /** The parts of a log's volumes, starting with the part that holds record `from`. */
-function* partsFrom(view: LogView, log: LogId, from: number): Generator<PlacedPart, void> {
+function* partsFrom(view: LogView, log: LogId, from: number): Generator<PartLocation, void> {
   let next = from;
   for (let volumes = view.volumes(log, next, volumesMax); volumes.length > 0; ) {
     for (const volume of volumes) {
@@ -144,7 +144,7 @@ function* partsFrom(view: LogView, log: LogId, from: number): Generator<PlacedPa
   }
 }
 
-function* partsOf(log: LogId, volume: Volume, from: number): Generator<PlacedPart, void> {
+function* partsOf(log: LogId, volume: Volume, from: number): Generator<PartLocation, void> {
   const name = nameOf(log, volume);
   let offset = 0;
   for (const part of volume.parts) {
@@ -155,16 +155,16 @@ function* partsOf(log: LogId, volume: Volume, from: number): Generator<PlacedPar
 
 /** The parts after `last` that a page may need too. */
 function* upcoming(
-  parts: Iterator<PlacedPart, void>,
-  last: PlacedPart,
+  parts: Iterator<PartLocation, void>,
+  last: PartLocation,
   { from, until, recordsMax, bytesMax }: Omit<BatchRange, "upTo">,
-): Iterable<PlacedPart> {
+): Iterable<PartLocation> {
   const end = Math.min(until, from + recordsMax);
   let bytes = 0;
   for (let next = last; next.part.until < end && bytes < bytesMax; bytes += next.part.length) {
-    const place = parts.next();
-    if (place.done === true) return;
-    next = place.value;
+    const location = parts.next();
+    if (location.done === true) return;
+    next = location.value;
     yield next;
   }
 }

@@ -19,7 +19,7 @@ export class Reclaimer {
   readonly #parts: ArchiveParts;
   readonly #options: Pick<ArchiveOptions, "retryMs" | "patrolMs">;
   /** The object names at which scans will begin, because obsolete objects may follow them. */
-  readonly #places = new Set<string>();
+  readonly #cursors = new Set<string>();
   /** Entries up to here were checked for trims and deletions. Null: this node was not the leader. */
   #seen: Index | null;
   #isBusy = false;
@@ -29,7 +29,7 @@ export class Reclaimer {
    * it.
    */
   #patrolAt: number;
-  /** Where the next patrol begins. Null: at a random place, because this instance may die before the end. */
+  /** Where the next patrol begins. Null: at a random location, because this instance may die before the end. */
   #patrol: string | null = null;
 
   constructor(parts: ArchiveParts, options: Pick<ArchiveOptions, "retryMs" | "patrolMs">, notes: Notes) {
@@ -61,7 +61,7 @@ export class Reclaimer {
       this.#patrolAt = now + this.#options.patrolMs;
       const { from, until } = this.#parts.splits.slotsAt(commitIndex);
       this.#patrol ??= folderOfSlot(from + Math.floor(this.#parts.host.random() * (until - from)));
-      this.#places.add(this.#patrol);
+      this.#cursors.add(this.#patrol);
     }
     if (!this.#isBusy && now >= this.#dueAt) this.#goOn();
   }
@@ -73,17 +73,17 @@ export class Reclaimer {
     const { storage, splits } = this.#parts;
     const view = storage.view(upTo);
     for (const log of storage.freed(after, upTo))
-      for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#places.add(folder);
+      for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#cursors.add(folder);
   }
 
   #goOn(): void {
-    const [place] = this.#places;
-    this.#isBusy = place !== undefined;
-    if (place !== undefined) this.#parts.store.list(place, (names) => this.#look(place, names));
+    const [cursor] = this.#cursors;
+    this.#isBusy = cursor !== undefined;
+    if (cursor !== undefined) this.#parts.store.list(cursor, (names) => this.#look(cursor, names));
   }
 
-  /** Removes the obsolete objects among the names after `place`, and continues if more may follow. */
-  #look(place: string, names: readonly string[] | null): void {
+  /** Removes the obsolete objects among the names after `cursor`, and continues if more may follow. */
+  #look(cursor: string, names: readonly string[] | null): void {
     if (names === null) {
       this.#pause();
       return;
@@ -91,9 +91,9 @@ export class Reclaimer {
     const last = names.at(-1) ?? "";
     const obsolete = this.#obsoleteOf(names);
     const done = (): void => {
-      this.#places.delete(place);
-      if (place === this.#patrol) this.#patrol = this.#patrolAfter(last);
-      if (last !== "" && obsolete.includes(last)) this.#places.add(last);
+      this.#cursors.delete(cursor);
+      if (cursor === this.#patrol) this.#patrol = this.#patrolAfter(last);
+      if (last !== "" && obsolete.includes(last)) this.#cursors.add(last);
       this.#goOn();
     };
     if (obsolete.length === 0) done();

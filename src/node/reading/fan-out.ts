@@ -28,7 +28,7 @@ const pauseMs = 2;
 const turnMs = 2;
 
 /** The most pages that are kept from one round to the next. */
-const placesMax = 16;
+const pagesMax = 16;
 /** No pages are kept after a round that sent more bytes than this, because each page also holds its formatted text. */
 const keptBytesMax = 4_194_304;
 
@@ -151,7 +151,7 @@ export class FanOut {
 
   /** Runs a round, and returns the number of pages sent. A subscriber that needs another page goes to the end of the queue. */
   #round(due: Set<Subscriber>, replica: Replica, index: Index): number {
-    if (index !== this.#pagesIndex || this.#pages.size > placesMax) this.#pages.clear();
+    if (index !== this.#pagesIndex || this.#pages.size > pagesMax) this.#pages.clear();
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
     const { limiter } = replica;
@@ -233,15 +233,15 @@ export class FanOut {
   /** The next page of a subscriber. It is read only once for all subscribers at the same position. */
   #page({ position, tenant }: Subscriber, replica: Replica, index: Index): QueryResult | PartsMissing | null {
     const { name, log, next: seq, awaitsSnapshot } = position;
-    const place = `${log}:${awaitsSnapshot ? "snapshot" : seq}`;
-    const before = this.#pages.get(place);
+    const key = `${log}:${awaitsSnapshot ? "snapshot" : seq}`;
+    const before = this.#pages.get(key);
     if (before !== undefined) return before;
     const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
     const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
     const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
     if (page instanceof PartsMissing) return page;
     if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
-    this.#pages.set(place, page);
+    this.#pages.set(key, page);
     return page;
   }
 

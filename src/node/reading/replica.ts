@@ -103,8 +103,8 @@ export class Replica {
   }
 
   /** As `PartCache.fetch`. */
-  fetch({ places }: PartsMissing, reader: PartsReader): void {
-    this.#cache.fetch(places, reader);
+  fetch({ locations }: PartsMissing, reader: PartsReader): void {
+    this.#cache.fetch(locations, reader);
   }
 }
 

@@ -48,7 +48,7 @@ export interface SessionNode extends ShardNode {
   /** How long the last call with appends took. */
   readonly lastCall: { ms: number };
   /** Bounds the tails of all of the node's sessions. */
-  readonly tailPlaces: PermitPool;
+  readonly tailPermits: PermitPool;
   /** Bounds the characters of the appends that all of its sessions have under way. */
   readonly room: PermitPool;
   readonly unread: UnreadRoom;
@@ -111,7 +111,7 @@ export class Session implements TailHome {
     this.#asked = askedFor(node, fixed);
     this.#appends = new AppendQueue(this.#asked, node.lastCall);
     this.format = formats[kind];
-    this.#tails = new SessionTails(node.tails, node.tailPlaces, this);
+    this.#tails = new SessionTails(node.tails, node.tailPermits, this);
     for (const { id, ...position } of tails) this.#tails.begin(id, position);
   }
 

@@ -59,7 +59,7 @@ interface SocketParts {
 export class Sockets implements SocketHandler, SessionNode {
   readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
-  readonly tailPlaces = new PermitPool(TAILS_MAX);
+  readonly tailPermits = new PermitPool(TAILS_MAX);
   readonly room = new PermitPool(charactersMax);
   readonly unread: Unread<WebSocket>;
   readonly #parts: SocketParts;
@@ -69,7 +69,7 @@ export class Sockets implements SocketHandler, SessionNode {
    * too: the platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, string>();
-  readonly #places = new PermitPool(SOCKETS_MAX);
+  readonly #permits = new PermitPool(SOCKETS_MAX);
   /** When the first token expires, ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
@@ -121,7 +121,7 @@ export class Sockets implements SocketHandler, SessionNode {
     const { replica } = this.#parts.node;
     if (replica === null || replica.isOut) return new Response("no member", { status: 404 });
     const { tenant = "" } = opening;
-    const hasRoom = this.#places.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
+    const hasRoom = this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
     if (!hasRoom || !this.#spend(tenant, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
     return this.#accept(opening);
@@ -153,14 +153,14 @@ export class Sockets implements SocketHandler, SessionNode {
   }
 
   heldBy(tenant: string): number {
-    return this.#places.heldBy(tenant);
+    return this.#permits.heldBy(tenant);
   }
 
   gone(socket: WebSocket): void {
     this.#remove(socket);
     const tenant = this.#holders.get(socket);
     this.#holders.delete(socket);
-    if (tenant !== undefined) this.#places.giveBack(tenant, 1);
+    if (tenant !== undefined) this.#permits.giveBack(tenant, 1);
     // The runtime may delay its own answer to a close until the object has no work.
     if (socket.readyState === WebSocket.CLOSING) socket.close(1000);
   }
@@ -193,7 +193,7 @@ export class Sockets implements SocketHandler, SessionNode {
 
   #hold(socket: WebSocket, tenant: string): void {
     this.#holders.set(socket, tenant);
-    this.#places.take(tenant, 1);
+    this.#permits.take(tenant, 1);
   }
 
   #remove(socket: WebSocket): void {

@@ -13,16 +13,16 @@ import type { Subscriber } from "../reading/replica.ts";
  */
 export class SessionTails {
   readonly #fanOut: FanOut;
-  readonly #places: PermitPool;
+  readonly #permits: PermitPool;
   readonly #home: TailHome;
   /** The running tails. The one that has waited longest comes first. */
   readonly #tails = new Map<number, SessionTail>();
   /** The tails that have not begun yet, and the credit that each has by now, bytes. */
   readonly #reserved = new Map<number, number>();
 
-  /** `places` bounds all tails at the node. */
-  constructor(fanOut: FanOut, places: PermitPool, home: TailHome) {
-    this.#places = places;
+  /** `permits` bounds all tails at the node. */
+  constructor(fanOut: FanOut, permits: PermitPool, home: TailHome) {
+    this.#permits = permits;
     this.#fanOut = fanOut;
     this.#home = home;
   }
@@ -66,10 +66,10 @@ export class SessionTails {
       throw refused(`A session has at most ${sessionLimits.tails} tails.`);
     if (!this.#mayHave(credit))
       throw refused(`The tails of a session have at most ${sessionLimits.credit} bytes of credit.`);
-    if (!this.#places.hasRoom(this.#home.tenant, 1))
+    if (!this.#permits.hasRoom(this.#home.tenant, 1))
       throw new Problem("too-many-requests", "The node accepts no more tails of this tenant right now.");
     this.#reserved.set(id, credit);
-    this.#places.take(this.#home.tenant, 1);
+    this.#permits.take(this.#home.tenant, 1);
     try {
       return await open();
     } catch (error) {
@@ -80,7 +80,7 @@ export class SessionTails {
 
   /** Ends a reservation, if the tail has one. */
   #release(id: number): void {
-    if (this.#reserved.delete(id)) this.#places.giveBack(this.#home.tenant, 1);
+    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#home.tenant, 1);
   }
 
   /** Begins a tail, and returns its position. A reserved tail also has the credit that came meanwhile. */
@@ -90,7 +90,7 @@ export class SessionTails {
     const tail = new SessionTail(id, position, this.#home, this);
     this.#change(() => {
       this.#tails.set(id, tail);
-      this.#places.take(this.#home.tenant, 1);
+      this.#permits.take(this.#home.tenant, 1);
       this.#fanOut.join(tail);
     });
     return position;
@@ -102,7 +102,7 @@ export class SessionTails {
     if (tail === undefined) return;
     this.#change(() => {
       this.#tails.delete(id);
-      this.#places.giveBack(this.#home.tenant, 1);
+      this.#permits.giveBack(this.#home.tenant, 1);
       this.#fanOut.leave(tail);
     });
   }

@@ -53,7 +53,7 @@ export interface Storage extends LogReader {
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
   /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
-  placeOf(index: Index): RowPlace | null;
+  ownerOf(index: Index): RowOwner | null;
   /**
    * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
    * enough states and documents are replaced.
@@ -158,7 +158,7 @@ export interface DocumentRange extends NameRange {
 }
 
 /** What a row belongs to. */
-export interface RowPlace {
+export interface RowOwner {
   /** The name of its log. */
   readonly name: string;
 }

@@ -111,10 +111,10 @@ export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Bin
 export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): Index {
   const query = `
     SELECT idx - 1 FROM (
-      SELECT idx, sum(length(data)) OVER before AS bytes, count(*) OVER before AS place
+      SELECT idx, sum(length(data)) OVER before AS bytes, count(*) OVER before AS position
       FROM entries WHERE idx BETWEEN ?1 AND ?2
       WINDOW before AS (ORDER BY idx ROWS UNBOUNDED PRECEDING)
-    ) WHERE (bytes > ?3 OR place > ?4) AND place > 1 LIMIT 1`;
+    ) WHERE (bytes > ?3 OR position > ?4) AND position > 1 LIMIT 1`;
   return firstValue<Index>(sql, query, from, to, bytesMax, countMax) ?? to;
 }
 

@@ -5,7 +5,7 @@ import type { Identity } from "../../core/raft/configuration.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Persist, voidsMark } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import { type Boot, type RowPlace, type Storage, StorageError, type Write } from "./contract.ts";
+import { type Boot, type RowOwner, type Storage, StorageError, type Write } from "./contract.ts";
 import { type Database, firstRow } from "./database.ts";
 import { removeDeadRows } from "./dead.ts";
 import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
@@ -158,11 +158,11 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /** This decodes nothing, because the data may be damaged. */
-  placeOf(index: Index): RowPlace | null {
+  ownerOf(index: Index): RowOwner | null {
     const query = `
       SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name
       FROM entries AS it WHERE idx = ?`;
-    const row = firstRow<RowPlace | { name: null }>(this.sql, query, index);
+    const row = firstRow<RowOwner | { name: null }>(this.sql, query, index);
     return row?.name === null ? null : row;
   }
 

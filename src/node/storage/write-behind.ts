@@ -44,7 +44,7 @@ export class WriteBehind implements Storage {
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);
-  readonly placeOf: Storage["placeOf"] = (...args) => this.#current.placeOf(...args);
+  readonly ownerOf: Storage["ownerOf"] = (...args) => this.#current.ownerOf(...args);
   readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
   readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
   readonly view: Storage["view"] = (...args) => this.#current.view(...args);

@@ -88,6 +88,6 @@ export class Placement {
  * regions share the last rank.
  */
 export function rankIn(leaderRegions: readonly string[], region: string): Pick<Options, "rank" | "ranks"> {
-  const place = leaderRegions.indexOf(region);
-  return { rank: place === -1 ? leaderRegions.length : place, ranks: leaderRegions.length + 1 };
+  const index = leaderRegions.indexOf(region);
+  return { rank: index === -1 ? leaderRegions.length : index, ranks: leaderRegions.length + 1 };
 }

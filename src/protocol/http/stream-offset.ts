@@ -1,5 +1,5 @@
-/** A place in a stream: a record, and a byte within it. */
-export interface Place {
+/** A position in a stream: a record, and a byte within it. */
+export interface StreamPosition {
   readonly seq: number;
   readonly byte: number;
 }
@@ -9,16 +9,16 @@ const digits = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
- * The offset of a place, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text stop within a record so
+ * The offset of a position, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text stop within a record so
  * as not to split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {
   return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");
 }
 
-/** The place that `formatOffset` formatted; null for any other text. */
-export function parseOffset(token: string): Place | null {
+/** The position that `formatOffset` formatted; null for any other text. */
+export function parseOffset(token: string): StreamPosition | null {
   const [, seq = "", byte = ""] = pattern.exec(token) ?? [];
-  const place = { seq: Number(seq || Number.NaN), byte: Number(byte || Number.NaN) };
-  return Number.isSafeInteger(place.seq) && Number.isSafeInteger(place.byte) ? place : null;
+  const position = { seq: Number(seq || Number.NaN), byte: Number(byte || Number.NaN) };
+  return Number.isSafeInteger(position.seq) && Number.isSafeInteger(position.byte) ? position : null;
 }

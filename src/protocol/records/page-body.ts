@@ -62,8 +62,8 @@ export function snapshotMember({ snapshot }: Page): string {
   return snapshot === undefined ? "" : `"snapshot":${snapshot && snapshotJson(snapshot, false)},`;
 }
 
-/** A record at its place in its log. */
-interface PlacedRecord {
+/** A record at its position in its log. */
+interface SequencedRecord {
   readonly seq: number;
   /** The leader's clock when it was appended, ms since the epoch. */
   readonly timestamp: number;
@@ -90,16 +90,16 @@ export function eachRecord(
 }
 
 /** The records of a page. Their values are views on its batches. */
-export function recordsOf(page: Page): readonly PlacedRecord[] {
-  const placed: PlacedRecord[] = [];
+export function recordsOf(page: Page): readonly SequencedRecord[] {
+  const sequenced: SequencedRecord[] = [];
   eachRecord(page, (batch, seq, timestamp) => {
-    placed.push({
+    sequenced.push({
       seq,
       timestamp,
       record: { format: batch.format, headers: batch.headers(), value: batch.value() },
     });
   });
-  return placed;
+  return sequenced;
 }
 
 const encoder = new TextEncoder();

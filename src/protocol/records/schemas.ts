@@ -54,7 +54,7 @@ export const snapshotOutput = z
   .openapi("Snapshot", {
     example: { before: 2, timestamp: 1767225600000, json: { count: 2 } },
     description:
-      "The state of an application at a place in its log. Exactly one of `data`, `json` and `base64`.",
+      "The state of an application at a position in its log. Exactly one of `data`, `json` and `base64`.",
   });
 
 /** The member `snapshot` of a page. */

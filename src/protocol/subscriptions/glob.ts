@@ -5,21 +5,21 @@
 export function matchesGlob(pattern: string, path: string): boolean {
   const wanted = pattern.split("/");
   const segments = path.split("/");
-  let [place, skip, skippedTo] = [0, -1, 0];
+  let [position, skip, skippedTo] = [0, -1, 0];
   for (let at = 0; at < segments.length; ) {
-    if (wanted[place] === "**") {
-      skip = place++;
+    if (wanted[position] === "**") {
+      skip = position++;
       skippedTo = at;
-    } else if (wanted[place] === "*" || wanted[place] === segments[at]) {
-      place += 1;
+    } else if (wanted[position] === "*" || wanted[position] === segments[at]) {
+      position += 1;
       at += 1;
     } else if (skip === -1) return false;
     else {
-      place = skip + 1;
+      position = skip + 1;
       at = ++skippedTo;
     }
   }
-  return wanted.slice(place).every((segment) => segment === "**");
+  return wanted.slice(position).every((segment) => segment === "**");
 }
 
 /** The prefix of all matching paths. */

@@ -102,7 +102,7 @@ export function begun(links: readonly Link[], acks: readonly Ack[], ends: EndsBy
   const listed = new Set(acks.map(({ stream }) => stream));
   const untouched = links.map((link) => ({
     ...link,
-    // Any place may be acknowledged, even among the records that a fork has from its source.
+    // Any position may be acknowledged, even among the records that a fork has from its source.
     acked: listed.has(link.path) ? 0 : (ends.get(link.path)?.start ?? 0),
   }));
   return afterAcks(untouched, acks, ends);

@@ -201,7 +201,7 @@ const rowsCostMs = (rows: readonly Uint8Array[]): number =>
   rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
 
 /**
- * Places or bytes that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
+ * Permits (for requests, sockets or bytes) that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
  * gets half. However much the others hold, the next tenant can take half of the rest.
  */
 export class PermitPool {

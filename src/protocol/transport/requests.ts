@@ -408,7 +408,7 @@ export interface Page {
   readonly batches: readonly StoredBatch[];
   /**
    * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the first record that it ever
-   * had. If that place is trimmed, `from` is less than `earliest`, and the page has no records.
+   * had. If that position is trimmed, `from` is less than `earliest`, and the page has no records.
    */
   readonly snapshot?: StoredAppSnapshot | null;
   readonly state: LogState;
@@ -536,7 +536,7 @@ export const failureReasons = [
   "account-limit",
   /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
   "upgrade-under-way",
-  /** The tenant has used its quota of this node's places for requests (see `PermitPool`), or its quota of the node's time. */
+  /** The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the node's time. */
   "too-many-requests",
   /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
   "too-many-readers",

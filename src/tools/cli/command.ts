@@ -3,7 +3,7 @@ import { Argument, type Command, InvalidArgumentError, Option } from "commander"
 import type { Region } from "../../client/cluster-status.ts";
 import { parseDuration } from "../../client/options.ts";
 import type { Start } from "../../client/reading.ts";
-import { elsewhere, places } from "../../client/wording/settings.ts";
+import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { shardCounts } from "../../core/log/slot.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { Failure } from "./failure.ts";
@@ -189,7 +189,7 @@ export function name(text: string): string {
   throw new InvalidArgumentError("It is empty.");
 }
 
-/** Reads a place in a log. */
+/** Reads a position in a log. */
 export function position(text: string): Start {
   if (text === "earliest" || text === "tail" || text === "snapshot") return text;
   if (/^-?\d+$/.test(text)) return text.startsWith("-") ? { last: whole()(text.slice(1)) } : whole()(text);
@@ -200,15 +200,15 @@ export function position(text: string): Start {
 }
 
 export function region(text: string): Region {
-  if (Object.hasOwn(places, text)) return text as Region;
-  throw new InvalidArgumentError(`The regions are ${Object.keys(places).join(", ")}.`);
+  if (Object.hasOwn(regionNames, text)) return text as Region;
+  throw new InvalidArgumentError(`The regions are ${Object.keys(regionNames).join(", ")}.`);
 }
 
 const noteOn = (region: string): string =>
   region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
 
-export const regionHelp = `Regions:\n${Object.entries(places)
-  .map(([region, place]) => `  ${region.padEnd(8)} ${place}${noteOn(region)}`)
+export const regionHelp = `Regions:\n${Object.entries(regionNames)
+  .map(([region, name]) => `  ${region.padEnd(8)} ${name}${noteOn(region)}`)
   .join("\n")}`;
 
 /**

@@ -3,7 +3,7 @@
  * regions fail. It lies around the strict runtime, and is never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
-import { isRegion, places, regions } from "../../routing/regions.ts";
+import { isRegion, locations, regions } from "../../routing/regions.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
 import { carry, delayHeader, type End, network, Path } from "./network.ts";
@@ -101,7 +101,7 @@ export function distantWorker(program: Program): Program {
       if (new URL(request.url).pathname.startsWith(distancePath)) return control(request, env);
       const region = request.headers.get(regionHeader) ?? defaultRegion(env);
       if (!isRegion(region)) return expected(regions);
-      const { latitude, longitude } = places[region];
+      const { latitude, longitude } = locations[region];
       const cf = { latitude: String(latitude), longitude: String(longitude) };
       const placed = new Request(request, { cf, signal: request.signal });
       return program.fetch(placed, seenFrom({ region, isObject: false }, env), ctx);

@@ -11,7 +11,7 @@ import type { NodeEnv } from "../../node/object/durable-object.ts";
 import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";
-import { places, type Region } from "../../routing/regions.ts";
+import { locations, type Region } from "../../routing/regions.ts";
 import { serveOwn } from "../../worker/own-client.ts";
 import usual, { TimberlineNode as UsualNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
@@ -109,7 +109,7 @@ export class Probe extends DurableObject<TrialEnv> {
   async #measure({ region, act }: ProbeOrder): Promise<number> {
     if (typeof act === "number") return timed(() => this.#call(act, echoPath));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
-    const { latitude, longitude } = places[region as Region];
+    const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
     const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
     const client = new Timberline({ url: ownUrl, fetch });

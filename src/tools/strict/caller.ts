@@ -49,7 +49,7 @@ export class Caller<E extends object = object> {
   connect<T>(kind: "fetches" | "calls", send: () => Promise<T>, signal?: AbortSignal | null): Promise<T> {
     return this.#subrequest(kind, async () => {
       if (this.#connections < limits.connections) this.#connections += 1;
-      else await this.#awaitPlace(signal);
+      else await this.#awaitPermit(signal);
       try {
         return await send();
       } finally {
@@ -60,7 +60,7 @@ export class Caller<E extends object = object> {
     });
   }
 
-  #awaitPlace(signal: AbortSignal | null | undefined): Promise<void> {
+  #awaitPermit(signal: AbortSignal | null | undefined): Promise<void> {
     signal?.throwIfAborted();
     account.used.queued += 1;
     return new Promise((resolve, reject) => {

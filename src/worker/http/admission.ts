@@ -54,7 +54,7 @@ export class Admission {
     await this.#enter(c, limiters.tenants, tenant);
     if (tenant === "") return;
     const sender = { tenant, address };
-    workingSets.set(raw, new WorkingSet(raw, held.place(sender)));
+    workingSets.set(raw, new WorkingSet(raw, held.permit(sender)));
     payers.set(raw, {
       payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
       payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
@@ -63,7 +63,7 @@ export class Admission {
         const waitMs = Math.max(ownMs, limiters.tenants.waitMs(tenant));
         if (waitMs > 0) await world.sleep(waitMs);
       },
-      place: (drop) => held.place(sender, drop),
+      permit: (drop) => held.permit(sender, drop),
     });
   };
 

@@ -17,11 +17,11 @@ import type { Routes } from "./lazy-app.ts";
 import { queryOf, validatedHeaders } from "./request-parts.ts";
 import { describe, type Operation } from "./route.ts";
 
-/** A route of either API. It adds itself to the app, at the place that its table gives it: see `routesIn`. */
+/** A route of either API. It adds itself to the app, with the method and path that its table gives it: see `routesIn`. */
 export type Route = (
   routes: Routes,
   api: Api,
-  place: Pick<Operation, "method" | "path" | "operationId" | "tags">,
+  endpoint: Pick<Operation, "method" | "path" | "operationId" | "tags">,
 ) => void;
 
 /** A route's description for the OpenAPI document, the checks of its requests, and its handler. */
@@ -74,11 +74,11 @@ export function route<
 >({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
-  return (routes, api, place) => {
-    describe(routes, { ...place, ...(!allows && { security: [] }), ...definition, query, responses });
+  return (routes, api, endpoint) => {
+    describe(routes, { ...endpoint, ...(!allows && { security: [] }), ...definition, query, responses });
     for (const [name, schema] of Object.entries(schemas))
       routes.descriptions.push((document) => document.register(name, schema));
-    routes.on(place.method, place.path, async (c) => {
+    routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
       const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
       return handle({

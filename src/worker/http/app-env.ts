@@ -3,7 +3,7 @@ import type { Limits } from "../../core/log/documents.ts";
 import type { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
-import { placeOf } from "../../routing/regions.ts";
+import { locationOf } from "../../routing/regions.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./payer.ts";
 
@@ -47,7 +47,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     deadline: now + timeoutMs,
     // A request that waited for its tenant's quota began before the wait: its client may have sent it again meanwhile.
     beganAt: c.get("heldSince") ?? now,
-    place: placeOf(c.req.raw),
+    location: locationOf(c.req.raw),
     workingSet: workingSets.get(c.req.raw),
     carried: {
       ...(traceparent !== undefined && { traceparent }),

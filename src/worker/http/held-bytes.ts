@@ -3,12 +3,12 @@ import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
-import { type Place, SMALL_BYTES } from "./payer.ts";
+import { type Permit, SMALL_BYTES } from "./payer.ts";
 
 /** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
-/** How long a place may make no progress before it expires, ms. No body takes longer. */
+/** How long a permit may make no progress before it expires, ms. No body takes longer. */
 const stallMsMax = BODY_TIMEOUT_MS;
 
 /** Who pays for a request. */
@@ -37,13 +37,13 @@ interface Holding extends Sender {
 
 /**
  * Shares the memory of one isolate between tenants: bodies, pages, and answers that are not read yet. A request whose client hangs
- * up may run no more code, not even a timer. So a request that finds no room closes the expired places.
+ * up may run no more code, not even a timer. So a request that finds no room closes the expired permits.
  */
 export class HeldBytes {
   readonly #tenants = new PermitPool(HELD_BYTES_MAX);
   /** A shared buffer counts for each of its addresses, so the total of this pool means nothing. */
   readonly #addresses = new PermitPool(HELD_BYTES_MAX);
-  /** The places that hold bytes now. */
+  /** The permits that hold bytes now. */
   readonly #holdings = new Set<Holding>();
   /** The newest buffer with each key. So an answer is compared with one buffer at most. */
   readonly #buffers = new Map<string, SharedBuffer>();
@@ -58,8 +58,8 @@ export class HeldBytes {
     return this.#tenants.total;
   }
 
-  /** Opens an empty place. `drop` is called if it expires. */
-  place({ tenant, address }: Sender, drop: () => void = () => {}): Place {
+  /** Opens an empty permit. `drop` is called if it expires. */
+  permit({ tenant, address }: Sender, drop: () => void = () => {}): Permit {
     const holding = { tenant, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
     return {
       hold: (bytes) => this.#hold(holding, bytes),

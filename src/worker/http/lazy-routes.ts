@@ -11,16 +11,16 @@ type Method = Parameters<Route>[2]["method"];
 export function routesIn<Name extends string>(
   load: () => Promise<Record<NoInfer<Name>, Route>>,
   tag: string,
-  places: Record<Name, `${Method} /${string}`>,
+  endpoints: Record<Name, `${Method} /${string}`>,
 ): (app: LazyApp, api: Api) => void {
-  const all = Object.values<string>(places);
+  const all = Object.values<string>(endpoints);
   // Hono passes a HEAD to the route of GET, and `crossOrigin` answers OPTIONS.
-  const served = all.filter((place) => !/^(head|options) /.test(place));
+  const served = all.filter((endpoint) => !/^(head|options) /.test(endpoint));
   return (app, api) => {
     const add = async (routes: Routes): Promise<void> => {
       const module = await load();
-      for (const name in places) {
-        const [method, path] = places[name].split(" ") as [Method, string];
+      for (const name in endpoints) {
+        const [method, path] = endpoints[name].split(" ") as [Method, string];
         module[name](routes, api, { method, path, operationId: name, tags: [tag] });
       }
     };

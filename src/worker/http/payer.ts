@@ -5,7 +5,7 @@
 import type { MiddlewareHandler } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 
-/** A body or an answer up to this size needs no `Place`, bytes. The fixed cost of a request covers such an answer. */
+/** A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an answer. */
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
@@ -15,16 +15,16 @@ export interface Payer {
   payForAnswer(bytes: number): void;
   /** Waits until the tenant is within its quota of the time. */
   turn(): Promise<void>;
-  /** Opens an empty place. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
-  place(drop?: () => void): Place;
+  /** Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
+  permit(drop?: () => void): Permit;
 }
 
 /** A part of the isolate's memory that one body or one answer holds. */
-export interface Place {
-  /** Sets the size of the place, and postpones its expiry. False: the tenant has no room for more, or the place is closed. */
+export interface Permit {
+  /** Sets the size of the permit, and postpones its expiry. False: the tenant has no room for more, or the permit is closed. */
   hold(bytes: number): boolean;
   /**
-   * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's places with equal bytes share that copy, so
+   * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's permits with equal bytes share that copy, so
    * nobody may change it. Null: as false for `hold`.
    */
   share(bytes: Uint8Array): Uint8Array | null;
@@ -37,13 +37,13 @@ export const payers = new WeakMap<Request, Payer>();
 /** What a request holds until it has made its answer, or the next page of it: its body, and the pages that it has read. */
 export class WorkingSet {
   readonly #request: Request;
-  readonly #place: Place;
+  readonly #permit: Permit;
   #bytes = 0;
   #isWatching = false;
 
-  constructor(request: Request, place: Place) {
+  constructor(request: Request, permit: Permit) {
     this.#request = request;
-    this.#place = place;
+    this.#permit = permit;
   }
 
   /** Throws the problem `too-many-requests` if the sender has no room. */
@@ -55,10 +55,10 @@ export class WorkingSet {
   tryAdd(bytes: number, spare: number): boolean {
     const sum = this.#bytes + bytes;
     if (sum > SMALL_BYTES) {
-      if (!this.#place.hold(sum + spare)) return false;
-      this.#place.hold(sum);
+      if (!this.#permit.hold(sum + spare)) return false;
+      this.#permit.hold(sum);
       // The runtime ends the handler of a client that hangs up, so nobody would call `clear`.
-      if (!this.#isWatching) this.#request.signal.addEventListener("abort", () => this.#place.close());
+      if (!this.#isWatching) this.#request.signal.addEventListener("abort", () => this.#permit.close());
       this.#isWatching = true;
     }
     this.#bytes = sum;
@@ -67,7 +67,7 @@ export class WorkingSet {
 
   clear(): void {
     this.#bytes = 0;
-    this.#place.hold(0);
+    this.#permit.hold(0);
   }
 }
 
@@ -94,26 +94,26 @@ export const settleAccount: MiddlewareHandler = async (c, next) => {
   c.res = new Response(paidBody(raw, bytes), res);
 };
 
-/** The problem of a tenant that gets no place. */
+/** The problem of a tenant that gets no permit. */
 export function noRoom(): Problem {
   const detail = "This tenant has too many bytes in unfinished bodies and unread answers.";
   return new Problem("too-many-requests", detail);
 }
 
 /**
- * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a place, and go to the runtime in small pieces,
+ * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a permit, and go to the runtime in small pieces,
  * because bytes that the runtime has taken can't be counted or dropped any more.
  */
 export class UnreadBytes {
-  readonly #place: Place | undefined;
+  readonly #permit: Permit | undefined;
   #pieces: Uint8Array[] = [];
   #bytes = 0;
   #isDropped = false;
   #isShared = false;
 
-  /** `dropped` is called if the place expires. It must do no I/O. */
+  /** `dropped` is called if the permit expires. It must do no I/O. */
   constructor(payer: Payer | undefined, dropped?: () => void) {
-    this.#place = payer?.place(() => {
+    this.#permit = payer?.permit(() => {
       this.#isDropped = true;
       this.#pieces = [];
       dropped?.();
@@ -125,16 +125,16 @@ export class UnreadBytes {
     return this.#bytes === 0;
   }
 
-  /** Whether the place has expired. Then bytes are missing, and the answer must break off. */
+  /** Whether the permit has expired. Then bytes are missing, and the answer must break off. */
   get isDropped(): boolean {
     return this.#isDropped;
   }
 
   /** Adds a chunk. False: there is no room, and nothing was added. */
   add(chunk: Uint8Array): boolean {
-    if (this.#place?.hold(this.#bytes + chunk.length) === false) return false;
+    if (this.#permit?.hold(this.#bytes + chunk.length) === false) return false;
     this.#bytes += chunk.length;
-    if (this.#place === undefined || chunk.length <= SMALL_BYTES) this.#pieces.push(chunk);
+    if (this.#permit === undefined || chunk.length <= SMALL_BYTES) this.#pieces.push(chunk);
     // The pieces are copies: a view would keep the whole chunk in memory.
     else
       for (let at = 0; at < chunk.length; at += SMALL_BYTES)
@@ -145,8 +145,8 @@ export class UnreadBytes {
   /** As `add`, if all bytes so far are read. The readers of equal pages share one copy. */
   addPage(page: Uint8Array): boolean {
     this.#isShared = page.length > SMALL_BYTES;
-    if (this.#place === undefined || !this.#isShared) return this.add(page);
-    const shared = this.#place.share(page);
+    if (this.#permit === undefined || !this.#isShared) return this.add(page);
+    const shared = this.#permit.share(page);
     if (shared === null) return false;
     this.#bytes = shared.length;
     for (let at = 0; at < shared.length; at += SMALL_BYTES)
@@ -156,19 +156,19 @@ export class UnreadBytes {
 
   /** Gives the next bytes to the reader. */
   giveTo(controller: ReadableStreamDefaultController<Uint8Array>): void {
-    const isAll = this.#place === undefined || this.#bytes <= SMALL_BYTES;
+    const isAll = this.#permit === undefined || this.#bytes <= SMALL_BYTES;
     for (const piece of this.#pieces.splice(0, isAll ? this.#pieces.length : 1)) {
       this.#bytes -= piece.length;
-      // The runtime may detach the buffer that it gets, or keep it after the place is closed.
+      // The runtime may detach the buffer that it gets, or keep it after the permit is closed.
       controller.enqueue(this.#isShared ? piece.slice() : piece);
     }
-    this.#place?.hold(this.#bytes);
+    this.#permit?.hold(this.#bytes);
   }
 
-  /** Gives the place back, because the reader is gone. */
+  /** Gives the permit back, because the reader is gone. */
   close(): void {
     this.#pieces = [];
-    this.#place?.close();
+    this.#permit?.close();
   }
 }
 
@@ -179,7 +179,7 @@ export function readTooLate(): Error {
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The body of an answer with these bytes. A tenant pays, and holds a place until it has read them. Throws `too-many-requests`. */
+/** The body of an answer with these bytes. A tenant pays, and holds a permit until it has read them. Throws `too-many-requests`. */
 export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
   const payer = payers.get(request);
   if (payer !== undefined) paid.add(request);
@@ -191,7 +191,7 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 
 /**
  * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
- * Later pages wait for the tenant's quota of the time. If a later page gets no place, `whenFull` says what happens.
+ * Later pages wait for the tenant's quota of the time. If a later page gets no permit, `whenFull` says what happens.
  */
 export async function paidPages(
   request: Request,

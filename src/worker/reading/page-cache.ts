@@ -94,7 +94,7 @@ export async function answerMiss(
     const key: CacheKey = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
     const c = new Context<AppEnv>(request, { env });
     c.set("tenant", key.tenant);
-    if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).place(key)));
+    if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
     const { page, index, life } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
     const isImmutable = (key.life ?? life) === life && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;

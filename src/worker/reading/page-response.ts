@@ -52,14 +52,14 @@ function envelope(format: ManyFormat, page: Page) {
 
 /** The bytes of one record; 204 if there is none yet. */
 function rawRecord(request: Request, page: Page, headers: HeaderValues): Response {
-  const [placed] = recordsOf(page);
-  if (placed === undefined) {
+  const [sequenced] = recordsOf(page);
+  if (sequenced === undefined) {
     const { "Content-Type": _, ...others } = headers;
     return new Response(null, { status: 204, headers: others });
   }
-  const { seq, timestamp, record } = placed;
-  const place = { "Timberline-Seq": String(seq), "Timberline-Timestamp": String(timestamp) };
-  return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...place } });
+  const { seq, timestamp, record } = sequenced;
+  const position = { "Timberline-Seq": String(seq), "Timberline-Timestamp": String(timestamp) };
+  return new Response(paidBody(request, record.value.slice()), { headers: { ...headers, ...position } });
 }
 
 /**

@@ -4,7 +4,7 @@ import * as z from "../../protocol/http/zod.ts";
 import type { PageStart } from "../../protocol/transport/requests.ts";
 import { accessTokenQuery } from "../http/request-parts.ts";
 
-const placePattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
+const positionPattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
 const timePrefix = "time:";
 
 /** The most records of one page. A longer read takes several pages. */
@@ -16,7 +16,7 @@ export const PAGE_BYTES_DEFAULT = 1_048_576;
 const fromParameter = z
   .string()
   .transform((text, context): PageStart => {
-    const start = text.startsWith(timePrefix) ? timeStart(text.slice(timePrefix.length)) : placeStart(text);
+    const start = text.startsWith(timePrefix) ? timeStart(text.slice(timePrefix.length)) : seqStart(text);
     if (typeof start !== "string") return start;
     context.addIssue(start);
     return z.NEVER;
@@ -84,9 +84,9 @@ export const readHeaders = z.object({
 
 export type ReadQuery = z.infer<typeof readQuery>;
 
-/** A place in a log, or an error text. */
-function placeStart(text: string): PageStart | string {
-  if (!placePattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
+/** A position in a log, or an error text. */
+function seqStart(text: string): PageStart | string {
+  if (!positionPattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
   if (text === "earliest" || text === "tail" || text === "snapshot") return { at: text };
   const number = Number(text);
   if (!Number.isSafeInteger(number)) return "must be at most 2^53 - 1";

@@ -137,8 +137,8 @@ export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => 
     "stream-fork-offset": anchor,
     "stream-fork-sub-offset": subOffset,
   } = headers;
-  const place = { anchor: anchor?.seq ?? null, subOffset: subOffset ?? 0, byte: anchor?.byte ?? 0 };
-  if (from !== undefined) return { sourceName: nameOf(from), ...place };
+  const position = { anchor: anchor?.seq ?? null, subOffset: subOffset ?? 0, byte: anchor?.byte ?? 0 };
+  if (from !== undefined) return { sourceName: nameOf(from), ...position };
   if (anchor === undefined && subOffset === undefined) return null;
   const path = anchor === undefined ? "stream-fork-sub-offset" : "stream-fork-offset";
   throw invalidParameter("header", path, "needs Stream-Forked-From");
@@ -176,8 +176,8 @@ async function recordAt(ctx: RequestContext, name: string, seq: number): Promise
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
   const { result } = await ask(ctx, query, newest);
   if (result.kind !== "page" || result.from !== seq) return null;
-  const [placed] = recordsOf(result);
-  return placed?.record.value ?? null;
+  const [sequenced] = recordsOf(result);
+  return sequenced?.record.value ?? null;
 }
 
 /** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
@@ -201,7 +201,7 @@ function differences({ settings, closed, fork }: CreateCommand, state: LogState)
   ] as const;
   // A fork inherits the settings that it does not ask for.
   const differing = compared.filter(([, has, asked]) => has !== asked && (fork === null || asked !== null));
-  if (differing.length === 0) return ["it begins at another place of its source"];
+  if (differing.length === 0) return ["it begins at another position of its source"];
   return differing.map(
     ([what, has, asked]) => `${what} is ${has ?? "not set"}, and ${asked ?? "none"} was asked for`,
   );

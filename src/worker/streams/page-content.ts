@@ -1,7 +1,7 @@
 import { ByteWriter, concat } from "../../core/log/bytes.ts";
 import type { BatchReader } from "../../core/log/records.ts";
 import { closeArray, comma, openArray, quote } from "../../protocol/http/json-scanner.ts";
-import type { Place } from "../../protocol/http/stream-offset.ts";
+import type { StreamPosition } from "../../protocol/http/stream-offset.ts";
 import { eachRecord, recordsOf } from "../../protocol/records/page-body.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
@@ -44,11 +44,11 @@ function writeValue(out: ByteWriter, batch: BatchReader): void {
 /** Text to send, and where to continue after it. */
 export interface Told {
   readonly text: string;
-  readonly next: Place;
+  readonly next: StreamPosition;
 }
 
 /** Bytes of one record, from a position on. */
-interface Piece extends Place {
+interface Piece extends StreamPosition {
   readonly bytes: Uint8Array;
 }
 
@@ -56,7 +56,7 @@ const CARRIAGE_RETURN = 0x0d;
 
 /**
  * The pages of a stream as text. A writer may end a record in the middle of a character, so a page may end there too. An
- * incomplete character is held back, and the place to continue is before it, so a reader that resumes there gets each byte once.
+ * incomplete character is held back, and the position to continue is before it, so a reader that resumes there gets each byte once.
  * At the end of a closed stream nothing is held back.
  */
 export class TextFlow {

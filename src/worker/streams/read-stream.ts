@@ -31,8 +31,8 @@ const beginning: Start = { from: { at: "earliest" }, byte: 0 };
 function startAt(token: string): Start | null {
   if (token === "-1") return beginning;
   if (token === "now") return { from: { at: "tail" }, byte: 0 };
-  const place = parseOffset(token);
-  return place && { from: { at: "seq", seq: place.seq }, byte: place.byte };
+  const position = parseOffset(token);
+  return position && { from: { at: "seq", seq: position.seq }, byte: position.byte };
 }
 
 const readQuery = z.object({
@@ -49,7 +49,7 @@ const readQuery = z.object({
     .describe("The `Stream-Cursor` of the previous answer. With it, the answer may come from the cache."),
 });
 
-const place = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
+const position = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
 
 /** A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches. */
 const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
@@ -68,7 +68,7 @@ export const readStream = route({
     200: {
       description: "The current messages, or the next ones.",
       headers: {
-        ...headersTold(...place, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
+        ...headersTold(...position, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
         "Cache-Control": header("string", "How long it may be cached."),
       },
       content: {
@@ -83,11 +83,11 @@ export const readStream = route({
     },
     204: {
       description: "With `live=long-poll`: the stream is closed, or no message came in time.",
-      headers: headersTold(...place, "Stream-Cursor"),
+      headers: headersTold(...position, "Stream-Cursor"),
     },
     304: {
       description: "The cached answer is still valid.",
-      headers: headersTold(...place, "Stream-Cursor", "ETag"),
+      headers: headersTold(...position, "Stream-Cursor", "ETag"),
     },
   },
   schemas: { StreamControl: controlOutput },

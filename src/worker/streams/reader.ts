@@ -25,12 +25,12 @@ export async function firstPage(reader: Pages, start: Start, waitMs = 0): Promis
     const isBeyond = error instanceof Problem && error.kind === "beyond-tail";
     throw isBeyond ? invalidParameter("query", "offset", "is beyond the stream's end") : error;
   });
-  if (start.byte === 0 || isPlaceOfEvents(page, start.byte)) return page;
+  if (start.byte === 0 || isPositionOfEvents(page, start.byte)) return page;
   throw invalidParameter("query", "offset", "must be -1, now, or an offset of this server");
 }
 
 /** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
-function isPlaceOfEvents(page: Page, byte: number): boolean {
+function isPositionOfEvents(page: Page, byte: number): boolean {
   if (kindOf(page.state.contentType) !== "text") return false;
   const [first] = recordsOf(page);
   const value = first?.record.value ?? new Uint8Array();

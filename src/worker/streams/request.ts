@@ -22,9 +22,9 @@ export const streamParams = z.object({
 });
 
 /** Documents the answer to a preflight, for all paths below a stream root. */
-export const preflightStream: Route = (routes, _api, place) =>
+export const preflightStream: Route = (routes, _api, endpoint) =>
   describe(routes, {
-    ...place,
+    ...endpoint,
     summary: "What a page of another origin may do",
     description: "Open to all, unless `CORS_ORIGINS` names origins. Needs no token.",
     security: [],

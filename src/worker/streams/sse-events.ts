@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
-import { formatOffset, type Place } from "../../protocol/http/stream-offset.ts";
+import { formatOffset, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
@@ -57,7 +57,7 @@ function base64(bytes: Uint8Array): Uint8Array {
 }
 
 /** The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not come back. */
-function control(page: Page, next: Place, cursor: number): string {
+function control(page: Page, next: StreamPosition, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
     streamNextOffset: formatOffset(next.seq, next.byte),
     ...(isEnd(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),

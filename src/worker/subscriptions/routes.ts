@@ -49,11 +49,11 @@ interface Definition extends RouteDocs {
 const knownKeys = new WeakMap<Api, KnownKeys>();
 
 function control({ handle, ...docs }: Definition): Route {
-  return (routes, api, place) => {
+  return (routes, api, endpoint) => {
     const known = knownKeys.get(api) ?? new KnownKeys(api);
     knownKeys.set(api, known);
-    describeControl(routes, { ...place, ...docs });
-    routes.on(place.method, place.path, (c) =>
+    describeControl(routes, { ...endpoint, ...docs });
+    routes.on(endpoint.method, endpoint.path, (c) =>
       handle(c, api, known).catch((error: unknown) => responseOf(refusalReply(error))),
     );
   };

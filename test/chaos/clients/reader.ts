@@ -1,9 +1,9 @@
 import { setTimeout } from "node:timers/promises";
-import { placed, places } from "../../cluster/requests.ts";
+import { locations, sentFrom } from "../../cluster/requests.ts";
 import type { ReaderPlan } from "../world/plan.ts";
 import type { Scene } from "../world/scene.ts";
 
-/** Reads the end of a log again and again, linearizable, each time from another place. */
+/** Reads the end of a log again and again, linearizable, each time from another location. */
 export async function readTails(scene: Scene, { name, log, thinkMsMax }: ReaderPlan): Promise<void> {
   const random = scene.randomOf(name);
   const line = await scene.lineOf(name);
@@ -11,7 +11,7 @@ export async function readTails(scene: Scene, { name, log, thinkMsMax }: ReaderP
   while (!scene.over.aborted) {
     await setTimeout(random.between(0, thinkMsMax));
     const beganMs = scene.now();
-    const headers = { Accept: "application/json", ...placed(random.pick(places)) };
+    const headers = { Accept: "application/json", ...sentFrom(random.pick(locations)) };
     const tail = await readTail(url, { headers, signal: scene.patience() }).catch((error: unknown) => {
       scene.say(() => `${name}: ${String((error as Error).cause ?? error)}`);
       return null;

@@ -1,7 +1,7 @@
 import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
 import type { FollowerPlan } from "../world/plan.ts";
 import type { Connect, Notes } from "./form.ts";
-import { type NativeRecord, placeHeaders, recordsUrl, seenOf } from "./native-queries.ts";
+import { locationHeaders, type NativeRecord, recordsUrl, seenOf } from "./native-queries.ts";
 import { textsOf } from "./texts-of.ts";
 
 /** Follows by server-sent events, and continues after the last id, like an `EventSource`. */
@@ -15,7 +15,7 @@ export function followEvents(plan: FollowerPlan, notes: Notes): Connect {
   };
   return async (url, signal) => {
     const last = lastId === null ? {} : { "Last-Event-ID": lastId };
-    const headers = { Accept: "text/event-stream", ...placeHeaders(plan), ...last };
+    const headers = { Accept: "text/event-stream", ...locationHeaders(plan), ...last };
     const response = await fetch(recordsUrl(plan, url, { from: "earliest" }), { headers, signal });
     if (response.status === 204) return notes.ends();
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
@@ -41,7 +41,7 @@ export function followPages(plan: FollowerPlan, notes: Notes): Connect {
   let next = 0;
   notes.begins(0);
   return async (url, signal) => {
-    const headers = { Accept: "application/json", ...placeHeaders(plan) };
+    const headers = { Accept: "application/json", ...locationHeaders(plan) };
     while (!signal.aborted) {
       const query = { from: String(next), wait: String(waitMs), max_bytes: String(plan.credit) };
       const response = await fetch(recordsUrl(plan, url, query), { headers, signal });

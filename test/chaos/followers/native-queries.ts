@@ -1,4 +1,4 @@
-import { placed, places } from "../../cluster/requests.ts";
+import { locations, sentFrom } from "../../cluster/requests.ts";
 import type { FollowerPlan } from "../world/plan.ts";
 
 /** The URL of a follower's records, with the consistency of its beginning. */
@@ -9,9 +9,9 @@ export function recordsUrl(plan: FollowerPlan, url: string, query: Readonly<Reco
   return records;
 }
 
-/** The place of a follower: the nearest node serves it. */
-export const placeHeaders = ({ near }: FollowerPlan): Record<string, string> =>
-  placed(near === null ? undefined : places[near - 1]);
+/** The location of a follower: the nearest node serves it. */
+export const locationHeaders = ({ near }: FollowerPlan): Record<string, string> =>
+  sentFrom(near === null ? undefined : locations[near - 1]);
 
 /** A record, as in all native forms. */
 export interface NativeRecord {

@@ -2,7 +2,7 @@ import type { Said } from "../../sockets/conversation.ts";
 import { sessionPath, Wire } from "../clients/wire.ts";
 import type { FollowerPlan } from "../world/plan.ts";
 import type { Connect, Notes } from "./form.ts";
-import { placeHeaders, recordsUrl, seenOf } from "./native-queries.ts";
+import { locationHeaders, recordsUrl, seenOf } from "./native-queries.ts";
 
 /** The number of a session's tail. A socket's only tail has the number 0. */
 const sessionTail = 7;
@@ -19,7 +19,7 @@ function socketOf(plan: FollowerPlan): Asking {
   return {
     tail: 0,
     open: (url, from) =>
-      new Wire(url, pathOf(recordsUrl(plan, url, { from: String(from) })), placeHeaders(plan)),
+      new Wire(url, pathOf(recordsUrl(plan, url, { from: String(from) })), locationHeaders(plan)),
     ask: () => ({ kind: "ping" }),
   };
 }
@@ -28,7 +28,7 @@ function sessionOf(plan: FollowerPlan): Asking {
   const { log, credit } = plan;
   return {
     tail: sessionTail,
-    open: (url) => new Wire(url, sessionPath(log.name), placeHeaders(plan)),
+    open: (url) => new Wire(url, sessionPath(log.name), locationHeaders(plan)),
     ask: (from) => ({ kind: "tail", tail: sessionTail, log: log.name, from, credit }),
   };
 }

@@ -1,7 +1,7 @@
 import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
 import type { FollowerPlan } from "../world/plan.ts";
 import type { Connect, Notes } from "./form.ts";
-import { placeHeaders } from "./native-queries.ts";
+import { locationHeaders } from "./native-queries.ts";
 import { StreamRecords } from "./stream-records.ts";
 import { textsOf } from "./texts-of.ts";
 
@@ -32,7 +32,7 @@ export function followStreamEvents(plan: FollowerPlan, notes: Notes): Connect {
   const records = new StreamRecords(plan.log.kind, notes);
   notes.begins(0);
   return async (url, signal) => {
-    const headers = placeHeaders(plan);
+    const headers = locationHeaders(plan);
     const response = await fetch(streamUrl(plan, url, "sse", at), { headers, signal });
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
     let untold: SentEvent[] = [];
@@ -57,7 +57,7 @@ export function followStreamPolls(plan: FollowerPlan, notes: Notes): Connect {
   notes.begins(0);
   return async (url, signal) => {
     while (!signal.aborted) {
-      const headers = placeHeaders(plan);
+      const headers = locationHeaders(plan);
       const response = await fetch(streamUrl(plan, url, "long-poll", at), { headers, signal });
       const text = await response.text();
       if (!response.ok) throw new Error(`${response.status} ${text}`);

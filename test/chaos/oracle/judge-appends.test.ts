@@ -29,7 +29,7 @@ describe("nothing is wrong with", () => {
     ["what was refused as one before it was missing", [numbered("a", gap, acknowledged(0))], "a"],
     ["what was refused and is not there", [batch("a", refused)]],
     ["what was refused, and then stored by a retry", [batch("a", refused, unknown, acknowledged(0))], "a"],
-    ["what was stored, at a place that its answer does not tell", [numbered("a", unknown, stored)], "a"],
+    ["what was stored, at a position that its answer does not tell", [numbered("a", unknown, stored)], "a"],
     ["what was told twice alike", [batch("a", acknowledged(0), acknowledged(0))], "a"],
     [
       "what a producer was not answered, where it belongs",
@@ -66,7 +66,12 @@ describe("it finds", () => {
       "b",
       "a",
     ],
-    ["a batch that was told two places", "and is at 0", [batch("a", acknowledged(0), acknowledged(1))], "a"],
+    [
+      "a batch that was told two positions",
+      "and is at 0",
+      [batch("a", acknowledged(0), acknowledged(1))],
+      "a",
+    ],
     ["a batch that was refused and is there", "was refused", [batch("a", refused)], "a"],
     [
       "a batch that had to be refused",
@@ -90,7 +95,7 @@ describe("it finds", () => {
       "a",
     ],
     [
-      "two batches that were told one place",
+      "two batches that were told one position",
       "later",
       [batch("a", acknowledged(0)), batch("b", acknowledged(0))],
       "a",

@@ -2,7 +2,7 @@ import { type Append, type FinalLogs, isStored, LEFT_SESSION } from "../history.
 import { brief } from "./brief.ts";
 
 /** The positions of the records of one log. */
-type Places = ReadonlyMap<string, readonly number[]>;
+type Positions = ReadonlyMap<string, readonly number[]>;
 
 /**
  * Judges the logs by what their writers know. A batch is there in one piece or not at all. An acknowledged batch is
@@ -10,25 +10,25 @@ type Places = ReadonlyMap<string, readonly number[]>;
  * other records are there. Acknowledged batches, and those of a producer, are in the order in which they were sent.
  */
 export function judgeAppends(appends: readonly Append[], logs: FinalLogs): readonly string[] {
-  const places = new Map([...logs].map(([log, texts]) => [log, placesOf(texts)]));
-  const ofBatches = appends.flatMap((append) => judgeBatch(append, places.get(append.log) ?? new Map()));
+  const positions = new Map([...logs].map(([log, texts]) => [log, positionsOf(texts)]));
+  const ofBatches = appends.flatMap((append) => judgeBatch(append, positions.get(append.log) ?? new Map()));
   const ofAnswers = appends.flatMap(judgeAnswers);
-  return [...ofBatches, ...ofAnswers, ...phantoms(appends, logs), ...disorder(appends, places)];
+  return [...ofBatches, ...ofAnswers, ...phantoms(appends, logs), ...disorder(appends, positions)];
 }
 
-function placesOf(texts: readonly string[]): Places {
-  const places = new Map<string, number[]>();
+function positionsOf(texts: readonly string[]): Positions {
+  const positions = new Map<string, number[]>();
   for (const [seq, text] of texts.entries()) {
-    const there = places.get(text);
-    if (there === undefined) places.set(text, [seq]);
+    const there = positions.get(text);
+    if (there === undefined) positions.set(text, [seq]);
     else there.push(seq);
   }
-  return places;
+  return positions;
 }
 
-function judgeBatch(append: Append, places: Places): readonly string[] {
+function judgeBatch(append: Append, positions: Positions): readonly string[] {
   const { writer, log, records } = append;
-  const found = records.map((record) => places.get(record) ?? []);
+  const found = records.map((record) => positions.get(record) ?? []);
   const called = `${log}: the batch ${brief(records[0])} of ${writer}`;
   const doubled = found.findIndex((seqs) => seqs.length > 1);
   if (doubled !== -1)
@@ -88,11 +88,11 @@ function phantoms(appends: readonly Append[], logs: FinalLogs): readonly string[
  * A writer sends the next batch on the same connection, or after the last one was answered. A producer's batches are
  * dense within an epoch, and an epoch ends earlier ones. So even a batch without an answer is in its place, or nowhere.
  */
-function disorder(appends: readonly Append[], places: ReadonlyMap<string, Places>): readonly string[] {
+function disorder(appends: readonly Append[], positions: ReadonlyMap<string, Positions>): readonly string[] {
   const last = new Map<string, number>();
   return appends.flatMap(({ writer, log, records, isNumbered, attempts }) => {
     const [told] = toldStarts(attempts);
-    const start = isNumbered ? places.get(log)?.get(records[0] ?? "")?.[0] : told;
+    const start = isNumbered ? positions.get(log)?.get(records[0] ?? "")?.[0] : told;
     if (start === undefined) return [];
     const before = last.get(`${writer} ${log}`) ?? -1;
     last.set(`${writer} ${log}`, start);

@@ -31,7 +31,7 @@ describe("it finds", () => {
     ["a record that is skipped", "skipped", follow(0, ["a", 0], ["c", 2])],
     ["records in disorder", "out of order", follow(0, ["a", 0], ["c", 2], ["b", 1])],
     ["a record that is altered", "not in the log", follow(0, ["a", 0], ["B", 1])],
-    ["a record with the place of another one", "is 2", follow(0, ["a", 0], ["b", 2])],
+    ["a record with the position of another one", "is 2", follow(0, ["a", 0], ["b", 2])],
     ["a tail that is stuck", "got nothing from 2 on", follow(0, ["a", 0], ["b", 1])],
     ["a tail that never began", "never began", follow(null)],
     ["more than there is", "came again", follow(0, ...all, ["d", 3])],

@@ -20,7 +20,7 @@ interface Claim {
   readonly streams: readonly StreamInfo[];
 }
 
-/** The announcements of wakes from a place on, and where the next one will be. */
+/** The announcements of wakes from a position on, and where the next one will be. */
 export function announcements(url: string, { wakeStream }: Subscription, from: number): Promise<Page> {
   const path = `/v1/logs/${encodeURIComponent(wakeStream)}/records?from=${from}&wait=${waitMs}`;
   return untilServed(new URL(path, url), { headers: { Accept: "application/json" } });

@@ -1,7 +1,7 @@
-/** The Worker's place in the network; the nodes have their numbers. */
+/** The Worker's endpoint in the network; the nodes have their numbers. */
 export const WORKER = 0;
 
-/** The place of all nodes outside the shard whose links are cut. */
+/** The endpoint of all nodes outside the shard whose links are cut. */
 export const OTHER_SHARDS = -1;
 
 /** A one-way link. */

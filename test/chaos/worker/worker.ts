@@ -2,7 +2,7 @@ import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
-import { places, type Region } from "../../../src/routing/regions.ts";
+import { locations, type Region } from "../../../src/routing/regions.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 import { ringByThisClock, setClock } from "./clock.ts";
@@ -51,7 +51,7 @@ function objectAt(query: URLSearchParams, { NODES, DISPATCHERS }: Env): DurableO
 function placed(request: Request, env: Env & { readonly DISTANT?: string }): Request {
   if (env.DISTANT !== "on") return request;
   const regions = ownRegions(env);
-  const { latitude, longitude } = places[regions[Math.floor(Math.random() * regions.length)] as Region];
+  const { latitude, longitude } = locations[regions[Math.floor(Math.random() * regions.length)] as Region];
   const cf = { latitude: String(latitude), longitude: String(longitude) };
   return new Request(request, { cf, signal: request.signal });
 }

@@ -42,7 +42,7 @@ export interface FollowerPlan {
   readonly log: LogPlan;
   /** The number of answered batches at which it begins. */
   readonly joinsAt: number;
-  /** The nearest node; null: its place is not known. */
+  /** The nearest node; null: its location is not known. */
   readonly near: number | null;
   /** Whether it begins with `consistency=local`. */
   readonly isLocal: boolean;

@@ -221,16 +221,16 @@ describe("Answers", () => {
     model.say("a", "b");
     model.end();
     await response.text();
-    const place = `${idOf(response)}:0`;
+    const position = `${idOf(response)}:0`;
     expect((await answers.resume("ended", request())).status).toBe(204);
     expect(await piecesOf(answers.resume("ended", request("answer=newest")))).toEqual(["a", "b"]);
     const again = request("answer=newest", { "Last-Event-ID": `${idOf(response)}:1` });
     expect(await piecesOf(answers.resume("ended", again))).toEqual(["b"]);
-    expect((await answers.resume("other", request(`answer=${place}`))).status).toBe(204);
+    expect((await answers.resume("other", request(`answer=${position}`))).status).toBe(204);
     expect((await answers.resume("ended", request(`answer=${idOf(response)}:99`))).status).toBe(400);
   });
 
-  test("bad names and places get 400, and no request about a missing answer makes a log", async () => {
+  test("bad names and positions get 400, and no request about a missing answer makes a log", async () => {
     const answers = new Answers(client);
     const model = new FakeModel();
     for (const chat of ["bad/../x", "bad/a b", "bad/".padEnd(223, "x")])

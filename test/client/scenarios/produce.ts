@@ -9,16 +9,16 @@ export async function producesWhileLeadersCrash(setting: Setting): Promise<void>
   await log.create();
   const producer = log.producer({ batchRecords: 50 });
   const expected = Array.from({ length: count }, (_, i) => i);
-  const places: Promise<{ readonly seq: number }>[] = [];
+  const positions: Promise<{ readonly seq: number }>[] = [];
   for (let begin = 0; begin < count; begin += count / 5) {
     const some = expected.slice(begin, begin + count / 5).map((json) => producer.append({ json }));
-    places.push(...some);
+    positions.push(...some);
     await some[0];
     await crashLeader(setting);
   }
   await producer.close();
-  const seqs = (await Promise.all(places)).map(({ seq }) => seq);
-  expectEqual(seqs, expected, "the places");
+  const seqs = (await Promise.all(positions)).map(({ seq }) => seq);
+  expectEqual(seqs, expected, "the positions");
   const stored: unknown[] = [];
   for await (const { json } of log.read()) stored.push(json);
   expectEqual(stored, expected, "the records");

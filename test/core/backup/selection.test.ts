@@ -45,7 +45,7 @@ async function restored(
 const range = { kind: "page", until: null, recordsMax: 99, bytesMax: 9_999, waitMs: 0 } as const;
 const fromSnapshot = (name: string) => ({ ...range, name, from: { at: "snapshot" } }) as const;
 
-/** The first byte of each record, by place. */
+/** The first byte of each record, by position. */
 function recordsOf(storage: Storage, name: string): unknown {
   const page = evaluate({ ...range, name, from: { at: "earliest" } }, storage, everything);
   if (page.kind !== "page") return page.kind;
@@ -166,14 +166,14 @@ it("a restore up to a moment has the snapshot of that moment, and a copy of a fo
   run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
   run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
   const file = await backUp(new SmallArchive(storage));
-  const placeIn = async (...how: [Partial<ReplayOptions>, ((contents: Contents) => Selection)?]) => {
+  const positionIn = async (...how: [Partial<ReplayOptions>, ((contents: Contents) => Selection)?]) => {
     const copy = begun(memoryStorage());
     take(copy, await stepsFrom(file, ...how));
     const view = copy.view(everything);
     const life = view.life("a");
     return life && (appSnapshotOf(life.id, view)?.before ?? "none");
   };
-  expect(await placeIn({})).toBe(4);
-  expect(await placeIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);
-  expect(await placeIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
+  expect(await positionIn({})).toBe(4);
+  expect(await positionIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);
+  expect(await positionIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
 });

@@ -64,7 +64,7 @@ export class SmallArchive {
     for (;;) {
       const result = resultOf(query, this.storage, upTo, this.#shelf, slots);
       if (!(result instanceof PartsMissing)) return result as ResultOf<Q>;
-      this.#shelf.fetch(result.places, {
+      this.#shelf.fetch(result.locations, {
         tenant: "",
         isWaiting: () => true,
         done: (isThere) => {

@@ -45,7 +45,7 @@ describe("appends that share entries", () => {
     );
   });
 
-  it("are each acknowledged at their own place", () => {
+  it("are each acknowledged at their own position", () => {
     const [start, end] = [toSeq(10), toSeq(15)];
     const timed = { timestamp: 7, index: toIndex(3), term: 2 };
     const whole = { kind: "appended", start, end, tail: end, ...timed } as const;

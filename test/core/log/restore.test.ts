@@ -37,7 +37,7 @@ const begun = [step(begin(5)), step(batch(5, 20))];
 const whole = [...begun, step(finish(5))];
 
 describe("a log that is restored", () => {
-  it("has its records at their places, with their times and producers", () => {
+  it("has its records at their positions, with their times and producers", () => {
     const producer = { id: "p", epoch: 1, seq: 7 };
     expect(decideAfter(begun, step(batch(7, 25, producer)))).toMatchObject({
       kind: "propose",
@@ -52,7 +52,7 @@ describe("a log that is restored", () => {
     expect(outcomeAfter(retried, next)).toMatchObject({ start: 9, duplicate: false });
   });
 
-  it("over a deleted one leaves its old places to it: the next log of the name begins after all of them", () => {
+  it("over a deleted one leaves its old positions to it: the next log of the name begins after all of them", () => {
     const remove: Command = { kind: "delete", name: "a" };
     const earlier = [createCommand("a"), appendTo("a", { count: 50 }), remove, ...whole, remove];
     const again = [

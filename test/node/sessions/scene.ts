@@ -56,7 +56,7 @@ export class FakeWire implements Wire {
 }
 
 /** A node that leads alone, and sessions at it. */
-export class Place implements SessionNode {
+export class Scene implements SessionNode {
   readonly leader = new Leader([1]);
   readonly tails = new FanOut(() => this.leader.node.replica, this.leader.host, {
     pageRecords: 10,
@@ -64,7 +64,7 @@ export class Place implements SessionNode {
     roundBytes: 100_000,
     stallMs: 5_000,
   });
-  readonly tailPlaces = new PermitPool(100);
+  readonly tailPermits = new PermitPool(100);
   readonly room = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;

@@ -14,9 +14,9 @@ import {
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { problem } from "../../worker/api/harness.ts";
 import { appendTo, snapshotOf } from "../storage/fixture.ts";
-import { type FakeWire, Place, settled } from "./scene.ts";
+import { type FakeWire, Scene, settled } from "./scene.ts";
 
-let place: Place;
+let scene: Scene;
 let session: Session;
 let wire: FakeWire;
 beforeEach(() => {
@@ -24,15 +24,15 @@ beforeEach(() => {
 });
 
 function open(parts: Partial<SessionState> = {}): void {
-  place = new Place();
-  ({ session, wire } = place.open(parts));
+  scene = new Scene();
+  ({ session, wire } = scene.open(parts));
 }
 
 /** Says something, and waits for what comes of it. */
 async function say(...messages: readonly unknown[]): Promise<void> {
-  for (const message of messages) place.guard(() => session.message(JSON.stringify(message)));
+  for (const message of messages) scene.guard(() => session.message(JSON.stringify(message)));
   await settled();
-  place.pass();
+  scene.pass();
 }
 
 const append = (id: number, more: Record<string, unknown> = {}) => ({
@@ -139,7 +139,7 @@ describe("an append", () => {
   test.each(["account-limit", "outcome-unknown"] as const)(
     "names the account's limit in %s",
     async (reason) => {
-      place.instead = async () => ({ kind: "failure", reason, leader: null, limit: "spending" });
+      scene.instead = async () => ({ kind: "failure", reason, leader: null, limit: "spending" });
       await say(append(0));
       const problem = { type: `/problems/${reason}`, account_limit: { name: "spending" } };
       expect(wire.said.at(-1)).toMatchObject({ problem });
@@ -149,7 +149,7 @@ describe("an append", () => {
   test("says what is known of it where it fails", async () => {
     const reasons = ["outcome-unknown", "too-many-requests", "busy"] as const;
     for (const [id, reason] of reasons.entries()) {
-      place.instead = async () => ({ kind: "failure", reason, leader: null });
+      scene.instead = async () => ({ kind: "failure", reason, leader: null });
       await say(append(id));
     }
     expect(problems()).toEqual([
@@ -163,25 +163,25 @@ describe("an append", () => {
     const unknown: Answer = { kind: "failure", reason: "not-leader", leader: null };
 
     test("is tried again until it does, in its order", async () => {
-      place.instead = () => (place.asked.length < 4 ? Promise.resolve(unknown) : null);
+      scene.instead = () => (scene.asked.length < 4 ? Promise.resolve(unknown) : null);
       await say(append(0), append(1));
       for (let round = 0; round < 4; round += 1) {
         await settled();
-        place.pass();
+        scene.pass();
       }
       expect(wire.said.slice(1)).toMatchObject([
         { kind: "appended", id: 0, start: 0 },
         { kind: "appended", id: 1, start: 1 },
       ]);
-      expect(place.asked).toHaveLength(5);
+      expect(scene.asked).toHaveLength(5);
     });
 
     test("is given up in the end", async () => {
-      place.instead = async () => unknown;
+      scene.instead = async () => unknown;
       await say(append(0));
       for (let round = 0; round < 10; round += 1) {
         await settled();
-        place.pass();
+        scene.pass();
       }
       await settled();
       expect(problems()).toEqual(["/problems/no-leader"]);
@@ -192,7 +192,7 @@ describe("an append", () => {
 describe("answers", () => {
   test("come in the order of the requests, whichever is ready first", async () => {
     const slow = Promise.withResolvers<Answer>();
-    place.instead = (request) =>
+    scene.instead = (request) =>
       request.kind === "commands" && request.commands[0]?.name === "slow" ? slow.promise : null;
     await say(append(0, { log: "slow" }), append(1), tail(9), { kind: "untail", tail: 9 });
     expect(kinds()).toEqual(["welcome"]);
@@ -207,7 +207,7 @@ describe("answers", () => {
   });
 
   test("do not come when the connection is lost", async () => {
-    place.guard(() => session.message(JSON.stringify(append(0))));
+    scene.guard(() => session.message(JSON.stringify(append(0))));
     session.gone();
     await settled();
     expect(kinds()).toEqual(["welcome"]);
@@ -216,10 +216,10 @@ describe("answers", () => {
 
 describe("a tail", () => {
   test("gives what is there and then what comes, after it was confirmed", async () => {
-    place.run(appendTo("a", { count: 2 }));
+    scene.run(appendTo("a", { count: 2 }));
     await say(tail(1, { credit: 500 }));
-    place.run(appendTo("a"));
-    place.pass();
+    scene.run(appendTo("a"));
+    scene.pass();
     expect(wire.said.slice(1, 3)).toMatchObject([
       { kind: "tailing", tail: 1, next: 0, credit: 500 },
       { kind: "records", tail: 1, next: 2, log_tail: 2 },
@@ -230,7 +230,7 @@ describe("a tail", () => {
   });
 
   test("begins where it is told to", async () => {
-    place.run(appendTo("a", { count: 5 }));
+    scene.run(appendTo("a", { count: 5 }));
     await say(tail(0), tail(1, { from: 2 }), tail(2, { from: "tail" }), tail(3, { from: { last: 2 } }));
     await say({ kind: "tail", tail: 4, log: "a" }, tail(5, { from: { time: 0 } }));
     const nexts = wire.said
@@ -240,17 +240,17 @@ describe("a tail", () => {
   });
 
   test("of many logs is told from the others by its number", async () => {
-    place.run(createCommand("b"));
+    scene.run(createCommand("b"));
     await say(tail(1), tail(2, { log: "b" }), tail(3, { log: "b" }));
-    place.run(appendTo("b"));
-    place.run(appendTo("a"));
-    place.pass();
+    scene.run(appendTo("b"));
+    scene.run(appendTo("a"));
+    scene.pass();
     expect([seqs(1), seqs(2), seqs(3)]).toEqual([[0], [0], [0]]);
   });
 
   test("can't begin where a read can't, and then there is none", async () => {
-    place.run(appendTo("a", { count: 3 }));
-    place.run({ kind: "trim", name: "a", before: 2 });
+    scene.run(appendTo("a", { count: 3 }));
+    scene.run({ kind: "trim", name: "a", before: 2 });
     for (const where of [{ log: "b" }, { from: 4 }, { from: 0 }, { from: -1 }]) await say(tail(1, where));
     expect(problems()).toEqual([
       "/problems/log-not-found",
@@ -264,9 +264,9 @@ describe("a tail", () => {
 
   test("of a log whose time is over finds none", async () => {
     const settings = { ...plainSettings, ttlSeconds: 10 };
-    place.run(createCommand("t", { settings }));
+    scene.run(createCommand("t", { settings }));
     await say(tail(1, { log: "t" }));
-    place.pass(60_000);
+    scene.pass(60_000);
     await say(tail(2, { log: "t" }));
     expect(problems()).toEqual(["/problems/log-not-found"]);
   });
@@ -290,14 +290,14 @@ describe("a tail", () => {
 
   test("that was given up gives nothing more", async () => {
     await say(tail(1), { kind: "untail", tail: 1 }, { kind: "untail", tail: 5 });
-    place.run(appendTo("a"));
-    place.pass();
+    scene.run(appendTo("a"));
+    scene.pass();
     expect(kinds().slice(1)).toEqual(["tailing", "untailed", "untailed"]);
     expect(wire.saved?.tails).toEqual([]);
   });
 
   test("without credit waits for some", async () => {
-    place.run(appendTo("a"));
+    scene.run(appendTo("a"));
     await say(tail(1, { credit: 0 }));
     expect(seqs(1)).toEqual([]);
     await say({ kind: "credit", tail: 1, bytes: 1 });
@@ -305,7 +305,7 @@ describe("a tail", () => {
   });
 
   test("has the credit, too, that came before it had begun", async () => {
-    place.run(appendTo("a"));
+    scene.run(appendTo("a"));
     await say(tail(1, { credit: 0 }), { kind: "credit", tail: 1, bytes: 100 });
     expect(wire.said[1]).toMatchObject({ kind: "tailing", tail: 1, credit: 100 });
     expect(seqs(1)).toEqual([0]);
@@ -314,8 +314,8 @@ describe("a tail", () => {
   });
 
   test("pays for what is sent, and beyond its credit holds up all tails of the connection", async () => {
-    place.run(createCommand("b"));
-    place.run(appendTo("b"));
+    scene.run(createCommand("b"));
+    scene.run(appendTo("b"));
     // Stored, it has a sixth of this.
     await say(append(0, { records: [{ data: "\u0001".repeat(20_000) }] }));
     await say(tail(1), tail(2, { log: "b", credit: 1_000 }));
@@ -331,13 +331,13 @@ describe("a tail", () => {
   });
 
   test("has its turn, though the others have more to send than their credit", async () => {
-    place.run(createCommand("b"));
-    place.run(appendTo("b"));
-    for (let batch = 0; batch < 8; batch += 1) place.run(appendTo("a", { bytes: 20_000 }));
+    scene.run(createCommand("b"));
+    scene.run(appendTo("b"));
+    for (let batch = 0; batch < 8; batch += 1) scene.run(appendTo("a", { bytes: 20_000 }));
     await say(...[1, 2, 3].map((number) => tail(number, { log: number === 3 ? "b" : "a", credit: 1_000 })));
     const pages = () => wire.said.filter(({ kind }) => kind === "records");
     for (let paid = 0; paid < 9; paid += 1) {
-      place.pass(1_000);
+      scene.pass(1_000);
       const { tail, bytes } = pages()[paid];
       await say({ kind: "credit", tail, bytes });
     }
@@ -346,18 +346,18 @@ describe("a tail", () => {
   });
 
   test("that holds up the others for too long is dropped, and they go on", async () => {
-    place.run(createCommand("b"));
-    place.run(appendTo("a", { bytes: 20_000 }));
+    scene.run(createCommand("b"));
+    scene.run(appendTo("a", { bytes: 20_000 }));
     await say(
       tail(1, { credit: 1_000 }),
       tail(2, { log: "b", credit: 1_000 }),
       tail(3, { credit: 0, from: "tail" }),
     );
-    place.run(appendTo("b"));
-    place.pass(5_000);
+    scene.run(appendTo("b"));
+    scene.pass(5_000);
     expect([seqs(1), seqs(2)]).toEqual([[0], []]);
-    place.run(appendTo("b"));
-    place.pass();
+    scene.run(appendTo("b"));
+    scene.pass();
     expect(wire.said.filter(({ kind }) => kind === "dropped")).toEqual([
       { kind: "dropped", tail: 1, resume: 1 },
     ]);
@@ -365,13 +365,13 @@ describe("a tail", () => {
   });
 
   test("that ends leaves the session and the other tails as they are", async () => {
-    place.run(createCommand("b"));
+    scene.run(createCommand("b"));
     await say(tail(1), tail(2, { log: "b" }), tail(3, { credit: 1 }));
-    place.run(appendTo("a"));
-    place.pass();
-    place.run({ kind: "close", name: "a", producer: null });
-    place.pass(6_000);
-    place.run({ kind: "delete", name: "b" });
+    scene.run(appendTo("a"));
+    scene.pass();
+    scene.run({ kind: "close", name: "a", producer: null });
+    scene.pass(6_000);
+    scene.run({ kind: "delete", name: "b" });
     expect(wire.said.slice(-2)).toEqual([
       { kind: "closed", tail: 1, next: 1 },
       { kind: "deleted", tail: 2, next: 0 },
@@ -383,7 +383,7 @@ describe("a tail", () => {
 test("a session takes no slot from its client", async () => {
   await say(append(1, { slot: 0 }), tail(1, { slot: 0 }));
   expect(problems()).toEqual(["/problems/invalid-body", "/problems/invalid-body"]);
-  expect(place.asked).toEqual([]);
+  expect(scene.asked).toEqual([]);
 });
 
 describe("a token", () => {
@@ -402,18 +402,18 @@ describe("a token", () => {
   test("that expires ends the session, with what its client says next or is to get next", async () => {
     const expired = { code: closeCodes.policy, reason: "the token has expired" };
     open();
-    const grant = { ...everything, expiresAt: place.now() + 60_000 };
-    const [asks, follows] = [place.open({ grant }), place.open({ grant })];
+    const grant = { ...everything, expiresAt: scene.now() + 60_000 };
+    const [asks, follows] = [scene.open({ grant }), scene.open({ grant })];
     ({ session, wire } = follows);
     await say(tail(1));
     const only = {
       grant: { ...grant, actions: [] },
       tails: (wire.saved?.tails ?? []).map((saved) => ({ ...saved, id: 0 })),
     };
-    const [tails, events] = [place.open({ kind: "tail", ...only }), place.open({ kind: "events", ...only })];
-    place.pass(60_000);
+    const [tails, events] = [scene.open({ kind: "tail", ...only }), scene.open({ kind: "events", ...only })];
+    scene.pass(60_000);
     asks.session.message(JSON.stringify(append(0)));
-    place.run(appendTo("a"));
+    scene.run(appendTo("a"));
     const wires = [asks, follows, tails, events].map((opened) => opened.wire);
     expect(wires.map(({ closed }) => closed)).toEqual(Array(4).fill(expired));
     expect(events.wire.said).toEqual([expect.stringMatching(/^event: caught-up/)]);
@@ -424,12 +424,12 @@ describe("a token", () => {
 
 test("sessions have no more under way together than their node may have, and are told so", async () => {
   const waiting: ((answer: Answer) => void)[] = [];
-  place.instead = () => new Promise((resolve) => waiting.push(resolve));
+  scene.instead = () => new Promise((resolve) => waiting.push(resolve));
   const large = (at: number): string =>
     JSON.stringify(append(0, { log: `log-${at}`, records: [{ data: "x".repeat(1_000_000) }] }));
-  const many = Array.from({ length: 3 }, () => place.open());
+  const many = Array.from({ length: 3 }, () => scene.open());
   for (const { session } of many)
-    for (let at = 0; at < 8; at += 1) place.guard(() => session.message(large(at)));
+    for (let at = 0; at < 8; at += 1) scene.guard(() => session.message(large(at)));
   await settled();
   expect(waiting).toHaveLength(8);
   for (const answer of waiting.splice(0)) answer({ kind: "failure", reason: "busy", leader: null });
@@ -444,7 +444,7 @@ test("sessions have no more under way together than their node may have, and are
 
 describe("a session is ended", () => {
   const ended = async (...messages: (string | ArrayBuffer)[]) => {
-    for (const message of messages) place.guard(() => session.message(message));
+    for (const message of messages) scene.guard(() => session.message(message));
     await settled();
     return wire.closed?.code;
   };
@@ -477,15 +477,15 @@ describe("a session is ended", () => {
   });
 
   test("by more requests under way than it may have", async () => {
-    place.instead = () => new Promise(() => {});
+    scene.instead = () => new Promise(() => {});
     const request = (_: unknown, id: number): string => JSON.stringify(append(id, { log: `log-${id}` }));
     expect(await ended(...Array.from({ length: sessionLimits.requests }, request))).toBeUndefined();
     expect(await ended(request(null, sessionLimits.requests))).toBe(1008);
-    expect(place.asked).toHaveLength(sessionLimits.requests);
+    expect(scene.asked).toHaveLength(sessionLimits.requests);
   });
 
   test("by more characters under way than it may have", async () => {
-    place.instead = () => new Promise(() => {});
+    scene.instead = () => new Promise(() => {});
     const data = "x".repeat(1_000_000);
     const large = JSON.stringify(append(0, { records: [{ data }] }));
     expect(await ended(...Array.from({ length: 8 }, () => large))).toBeUndefined();
@@ -507,39 +507,39 @@ test("a ping that the platform does not answer is answered", async () => {
   expect(wire.said.at(-1)).toEqual({ kind: "pong" });
 });
 
-describe("the places for tails at a node", () => {
+describe("the permits for tails at a node", () => {
   test("bound tails that open together", async () => {
-    place.tailPlaces.take("", 99);
+    scene.tailPermits.take("", 99);
     await say(tail(1), tail(2), tail(3));
     expect(kinds()).toEqual(["welcome", "tailing", "error", "error"]);
     expect(problems()).toEqual(["/problems/too-many-requests", "/problems/too-many-requests"]);
-    expect(place.tailPlaces.total).toBe(100);
+    expect(scene.tailPermits.total).toBe(100);
   });
 
   test("come back if a tail can't begin", async () => {
     await say(tail(1, { log: "missing" }));
     expect(problems()).toEqual(["/problems/log-not-found"]);
-    expect(place.tailPlaces.total).toBe(0);
+    expect(scene.tailPermits.total).toBe(0);
   });
 
   test("come back once if the session ends while its tails open", async () => {
     await say(tail(1));
     const saying = say(tail(2), tail(3, { log: "missing" }));
-    expect(place.tailPlaces.total).toBe(3);
+    expect(scene.tailPermits.total).toBe(3);
     session.gone();
     await saying;
-    expect(place.tailPlaces.total).toBe(0);
+    expect(scene.tailPermits.total).toBe(0);
   });
 });
 
 test("a session goes on from what was saved beside its socket", async () => {
-  place.run(appendTo("a"));
+  scene.run(appendTo("a"));
   await say(tail(1), tail(2, { from: "tail" }));
   if (wire.saved === null) throw new Error("nothing was saved");
   session.gone();
-  const again = place.open(wire.saved);
-  place.run(appendTo("a"));
-  place.pass();
+  const again = scene.open(wire.saved);
+  scene.run(appendTo("a"));
+  scene.pass();
   const got = again.wire.said.filter(({ kind }) => kind === "records").map(({ tail, next }) => [tail, next]);
   expect(got).toEqual([
     [1, 2],
@@ -549,14 +549,14 @@ test("a session goes on from what was saved beside its socket", async () => {
 
 describe("a tail from the snapshot", () => {
   beforeEach(() => {
-    place.run(appendTo("a", { count: 4 }));
-    place.run(snapshotOf("a", 2));
+    scene.run(appendTo("a", { count: 4 }));
+    scene.run(snapshotOf("a", 2));
   });
 
   test("gets it once, in its first records, and pays for it with credit", async () => {
     await say(tail(1, { from: "snapshot" }), tail(2, { from: 2 }));
-    place.run(appendTo("a"));
-    place.pass();
+    scene.run(appendTo("a"));
+    scene.pass();
     const [tailing, first, second] = wire.said.filter(({ tail }) => tail === 1);
     const plain = wire.said.find(({ tail, kind }) => tail === 2 && kind === "records");
     expect(tailing).toMatchObject({ next: 2, log_tail: 4 });
@@ -583,8 +583,8 @@ describe("a tail from the snapshot", () => {
     async (_, meanwhile, expected) => {
       await say(tail(1, { from: "snapshot", credit: 0 }));
       session.gone();
-      ({ session, wire } = place.open(wire.saved ?? {}));
-      for (const command of meanwhile) place.run(command);
+      ({ session, wire } = scene.open(wire.saved ?? {}));
+      for (const command of meanwhile) scene.run(command);
       await say({ kind: "credit", tail: 1, bytes: 1_000 });
       expect(wire.said.slice(1)).toMatchObject([expected]);
     },
@@ -598,9 +598,9 @@ describe("a socket that is one tail", () => {
 
   test("is confirmed, delivers, and takes credit", async () => {
     open({ kind: "tail", grant, tails: only(1) });
-    place.run(appendTo("a"));
-    place.run(appendTo("a"));
-    place.pass();
+    scene.run(appendTo("a"));
+    scene.run(appendTo("a"));
+    scene.pass();
     expect(wire.said).toMatchObject([
       { kind: "tailing", tail: 0, next: 0, credit: 1 },
       { kind: "records", tail: 0, next: 1 },
@@ -617,8 +617,8 @@ describe("a socket that is one tail", () => {
 
   test("is closed where the tail ends, with a code that says why", async () => {
     const ends: [string, () => void][] = [
-      ["closed", () => place.run({ kind: "close", name: "a", producer: null })],
-      ["deleted", () => place.run({ kind: "delete", name: "a" })],
+      ["closed", () => scene.run({ kind: "close", name: "a", producer: null })],
+      ["deleted", () => scene.run({ kind: "delete", name: "a" })],
     ];
     for (const [kind, happens] of ends) {
       open({ kind: "tail", grant, tails: only() });
@@ -631,14 +631,14 @@ describe("a socket that is one tail", () => {
   test("says where to go on where it was slow", async () => {
     open({ kind: "tail", grant, tails: only(1) });
     for (const _ of [1, 2, 3]) {
-      place.run(appendTo("a"));
-      place.pass(6_000);
+      scene.run(appendTo("a"));
+      scene.pass(6_000);
     }
     expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 0, resume: 1 });
     expect(wire.closed).toEqual({ code: 4000, reason: "dropped" });
     open({ kind: "tail", grant, tails: only(0) });
-    place.run(appendTo("a", { count: 3 }));
-    place.run({ kind: "trim", name: "a", before: 2 });
+    scene.run(appendTo("a", { count: 3 }));
+    scene.run({ kind: "trim", name: "a", before: 2 });
     await say({ kind: "credit", tail: 0, bytes: 1 });
     expect(wire.said.at(-1)).toEqual({ kind: "trimmed", tail: 0, next: 0, earliest: 2 });
     expect(wire.closed).toEqual({ code: 4001, reason: "trimmed" });
@@ -647,10 +647,10 @@ describe("a socket that is one tail", () => {
   test("for events says it so", async () => {
     open({ kind: "events", grant, tails: only(1) });
     expect(wire.said.shift()).toBe('event: caught-up\ndata: {"next":0}\n\n');
-    place.run(appendTo("a", { count: 2 }));
-    place.run({ kind: "close", name: "a", producer: null });
-    place.pass();
-    const timestamp = place.leader.host.now() - 1_000;
+    scene.run(appendTo("a", { count: 2 }));
+    scene.run({ kind: "close", name: "a", producer: null });
+    scene.pass();
+    const timestamp = scene.leader.host.now() - 1_000;
     const event = (seq: number) =>
       `id: ${seq + 1}\nevent: record\ndata: {"seq":${seq},"timestamp":${timestamp},"headers":{},"base64":"AAAAAA=="}\n\n`;
     expect(wire.said).toEqual([event(0) + event(1)]);
@@ -671,7 +671,7 @@ describe("a request in the trace of its socket", () => {
     await say(tail(1));
     const { saved } = wire;
     const duration_ms = expect.any(Number);
-    expect(place.logged).toEqual([
+    expect(scene.logged).toEqual([
       { ...ids, request: "append", id: 7, log: "a", outcome: "appended", seq: 0, duration_ms },
       { ...ids, request: "append", id: 8, log: "none", outcome: "log-not-found", duration_ms },
       { ...ids, request: "tail", tail: 1, log: "a", outcome: "tailing", seq: 0, duration_ms },
@@ -681,6 +681,6 @@ describe("a request in the trace of its socket", () => {
 
   test("has none without a trace", async () => {
     await say(append(7), tail(1));
-    expect(place.logged).toEqual([]);
+    expect(scene.logged).toEqual([]);
   });
 });

@@ -15,7 +15,7 @@ const tailOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, s
 export class Station implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly tails: FanOut;
-  readonly tailPlaces = new PermitPool(100);
+  readonly tailPermits = new PermitPool(100);
   readonly room = new PermitPool(8_388_608);
   readonly unread: Unread<FakeBuffer>;
   readonly wire = new FakeWire();

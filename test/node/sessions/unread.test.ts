@@ -5,21 +5,21 @@ import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { FakeBuffer, Place, settled } from "./scene.ts";
+import { FakeBuffer, Scene, settled } from "./scene.ts";
 
-let place: Place;
+let scene: Scene;
 beforeEach(() => {
-  place = new Place();
-  place.run(appendTo("a"));
+  scene = new Scene();
+  scene.run(appendTo("a"));
 });
 
 /** A session of a tenant. */
 function client(tenant: string) {
-  const { session, wire } = place.open({ tenant });
+  const { session, wire } = scene.open({ tenant });
   const say = async (message: unknown): Promise<void> => {
-    place.guard(() => session.message(JSON.stringify(message)));
+    scene.guard(() => session.message(JSON.stringify(message)));
     await settled();
-    place.pass();
+    scene.pass();
   };
   const follow = () => say({ kind: "tail", tail: 1, log: "a", from: 0 });
   return { session, wire, say, follow, kinds: () => wire.said.slice(1).map(({ kind }) => kind) };
@@ -28,7 +28,7 @@ function client(tenant: string) {
 /** Another socket of the tenant, with bytes that its client has not read. */
 function stalled(tenant: string, bytes: number = unreadBytesMax.records): FakeBuffer {
   const buffer = new FakeBuffer();
-  place.unread.send(buffer, tenant, new Uint8Array(bytes));
+  scene.unread.send(buffer, tenant, new Uint8Array(bytes));
   return buffer;
 }
 
@@ -53,7 +53,7 @@ describe("the tails of a tenant with too many unread bytes", () => {
     await follow();
     expect(kinds()).toEqual(["tailing"]);
     free(buffer);
-    place.guard(() => place.pass());
+    scene.guard(() => scene.pass());
     expect(kinds()).toEqual(["tailing", "records"]);
   });
 
@@ -61,8 +61,8 @@ describe("the tails of a tenant with too many unread bytes", () => {
     stalled("a");
     const { follow, wire } = client("a");
     await follow();
-    place.pass(5_000);
-    place.run(appendTo("a"));
+    scene.pass(5_000);
+    scene.run(appendTo("a"));
     expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 1, resume: 0 });
   });
 
@@ -85,22 +85,22 @@ describe("unread bytes", () => {
 
   test("include what each short message takes in memory, until that message is read", () => {
     const buffer = new FakeBuffer();
-    for (let sent = 0; sent < 70_000; sent += 1) place.unread.send(buffer, "a", "x");
+    for (let sent = 0; sent < 70_000; sent += 1) scene.unread.send(buffer, "a", "x");
     const hasRoomWith = (left: number): boolean => {
       buffer.bufferedAmount = left;
-      place.pass();
-      return place.unread.hasRoomForRecords("a");
+      scene.pass();
+      return scene.unread.hasRoomForRecords("a");
     };
     expect([hasRoomWith(69_000), hasRoomWith(60_000)]).toEqual([false, true]);
   });
 
   test("of others leave room for a tenant that has none", () => {
     for (const tenant of ["a", "b"]) stalled(tenant, unreadBytesMax.all);
-    expect(place.unread.hasRoomForRecords("c")).toBe(true);
+    expect(scene.unread.hasRoomForRecords("c")).toBe(true);
   });
 
   test("are not counted by a runtime without bufferedAmount", () => {
-    const unread = new Unread(place.leader.host, () => false);
+    const unread = new Unread(scene.leader.host, () => false);
     unread.send({ send: () => {}, addEventListener: () => {} }, "a", "x");
     expect(unread.hasRoomForRecords("a")).toBe(true);
   });
@@ -114,7 +114,7 @@ describe("unread bytes", () => {
 });
 
 describe("the sessions of a tenant", () => {
-  test("have no more tails together than its quota, until one ends, and leave places for others", async () => {
+  test("have no more tails together than its quota, until one ends, and leave permits for others", async () => {
     const clients = Array.from({ length: 100 }, () => client("a"));
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];
@@ -127,7 +127,7 @@ describe("the sessions of a tenant", () => {
   });
 
   test("pay for the headers and escapes of an append, also if it is refused", async () => {
-    const charge = vi.spyOn(place, "charge");
+    const charge = vi.spyOn(scene, "charge");
     const records = Array(100).fill({ data: "\n", headers: { a: "", b: "" } });
     await client("a").say({ kind: "append", id: 1, log: "none", records });
     expect(charge).toHaveBeenCalledWith("a", expect.closeTo(0.7));
@@ -136,7 +136,7 @@ describe("the sessions of a tenant", () => {
   test("keep no records of an append whose answer waits for its turn", async () => {
     const first = Promise.withResolvers<Answer>();
     const batches: WeakRef<Uint8Array>[] = [];
-    place.instead = (request) => {
+    scene.instead = (request) => {
       const [command] = request.kind === "commands" ? request.commands : [];
       if (command?.kind !== "append") return null;
       if (command.name === "a") return first.promise;
@@ -146,7 +146,7 @@ describe("the sessions of a tenant", () => {
     const { say, kinds } = client("a");
     for (const [id, log] of ["a", "b"].entries())
       await say({ kind: "append", id, log, records: [{ data: "x" }] });
-    place.asked.length = 0;
+    scene.asked.length = 0;
     await settled();
     setFlagsFromString("--expose-gc");
     runInNewContext("gc")();

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 
-/** Takes places, one by one, until there is no room. */
+/** Takes permits, one by one, until there is no room. */
 function fill(pool: PermitPool, tenant: string): number {
   let taken = 0;
   for (; pool.hasRoom(tenant, 1); taken += 1) pool.take(tenant, 1);

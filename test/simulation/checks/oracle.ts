@@ -1,6 +1,6 @@
 import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
-import type { PlacedConfiguration } from "../../../src/core/raft/state.ts";
+import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
 import type { NodeId, Options } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { configurationsIn, type Disk, type DiskObserver, type Image, type Written } from "../world/disk.ts";
@@ -238,8 +238,8 @@ export class Oracle {
   #promoting(
     node: ObservedNode,
     { configurations }: Image,
-    before: PlacedConfiguration,
-    { configuration }: PlacedConfiguration,
+    before: IndexedConfiguration,
+    { configuration }: IndexedConfiguration,
   ): void {
     for (const learner of before.configuration.learners) {
       if (!configuration.voters.includes(learner)) continue;

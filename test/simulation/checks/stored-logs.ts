@@ -21,11 +21,11 @@ function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Ind
   for (;;) {
     const result = resultOf(query, storage, upTo, shelf);
     if (result.kind !== "parts-missing") return result;
-    shelf.fetch(result.places, {
+    shelf.fetch(result.locations, {
       tenant: "",
       isWaiting: () => true,
       done: (isThere) => {
-        require(isThere, "archive", () => `the bucket lacks ${result.places.map(({ name }) => name)}`);
+        require(isThere, "archive", () => `the bucket lacks ${result.locations.map(({ name }) => name)}`);
       },
     });
   }

@@ -200,7 +200,7 @@ export const logMutants: readonly Mutant[] = [
     fault: "return position",
   },
   {
-    name: "an append in a joint entry is acknowledged at the place of the first",
+    name: "an append in a joint entry is acknowledged at the position of the first",
     file: "src/core/log/decide-append.ts",
     original: "const start = toSeq(outcome.start + offset);",
     fault: "const start = toSeq(outcome.start);",

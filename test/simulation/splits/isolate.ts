@@ -15,7 +15,7 @@ import {
   newest,
   type RequestContext,
 } from "../../../src/routing/context.ts";
-import { places } from "../../../src/routing/regions.ts";
+import { locations } from "../../../src/routing/regions.ts";
 import { shardOf } from "../../../src/routing/shard.ts";
 import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";
@@ -71,7 +71,7 @@ export class Isolate {
       nodes: this.#nodes,
       deadline: scheduler.now + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
       beganAt: null,
-      place: random.pick([null, places.weur, places.enam, places.apac]),
+      location: random.pick([null, locations.weur, locations.enam, locations.apac]),
       preferred: random.between(1, 4),
       ...this.#fixed,
     };

@@ -72,7 +72,7 @@ export class Nemesis {
     const world = this.#world;
     const { random, timeoutMs } = world;
     const { at = 0, regions = [], step } = leader.status?.split ?? {};
-    const heirs = regions.map((_, place) => this.#network.machine(shardNameAt("main", at), place + 1));
+    const heirs = regions.map((_, index) => this.#network.machine(shardNameAt("main", at), index + 1));
     const peers = this.#network.machines.filter((one) => one.shard === leader.shard && one !== leader);
     const soon = (timeouts: number, act: () => void) =>
       world.scheduler.after(random.float() * timeouts * timeoutMs, act);

@@ -19,7 +19,7 @@ import type { SplitWorld } from "./world.ts";
 /** The operator plans no split beyond this many shards, so that each shard still gets a good part of the events. */
 const shardsMax = 5;
 
-type Placed = Pick<Identity, "configuration" | "configurationIndex">;
+type Indexed = Pick<Identity, "configuration" | "configurationIndex">;
 
 /** Splits shards, cancels splits, moves leaders and changes members. */
 export class Operator {
@@ -81,16 +81,16 @@ export class Operator {
   }
 
   /** Does what `leaveTombstones` does: it sets up each first node that is no member and has no storage. */
-  #leaveTombstones(shard: string, regions: readonly string[], placed: Placed): void {
-    for (const tombstone of regions.map((_, place) => this.#network.machine(shard, place + 1))) {
-      if (isMember(placed.configuration, tombstone.id) || tombstone.status !== null) continue;
+  #leaveTombstones(shard: string, regions: readonly string[], indexed: Indexed): void {
+    for (const tombstone of regions.map((_, index) => this.#network.machine(shard, index + 1))) {
+      if (isMember(indexed.configuration, tombstone.id) || tombstone.status !== null) continue;
       this.#world.marks.count("reached: a tombstone was left");
-      tombstone.hire(this.#identity(shard, tombstone.id, regions, placed));
+      tombstone.hire(this.#identity(shard, tombstone.id, regions, indexed));
     }
   }
 
-  #identity(shard: string, id: NodeId, regions: readonly string[], placed: Placed): Identity {
-    const { configuration, configurationIndex } = placed;
+  #identity(shard: string, id: NodeId, regions: readonly string[], indexed: Indexed): Identity {
+    const { configuration, configurationIndex } = indexed;
     const first = { ...bootstrapIdentity(shard, id, regions), ...inIdentity(this.#world.plan.shards) };
     return { ...first, region: regions[id - 1] ?? "weur", configuration, configurationIndex };
   }

@@ -226,7 +226,7 @@ export class Oracle {
     if (heir === undefined) return;
     require(step !== "cancelled", "one owner", () => `${shard} is cancelled after it was split off`);
     if (step !== "released") return;
-    for (const id of toList(regions).map((_, place) => place + 1)) {
+    for (const id of toList(regions).map((_, index) => index + 1)) {
       if (this.#born.has(`${shard}/${id}`)) continue;
       require(!isMember(heir.configuration, id), "rows stay", () =>
         `${shard} is released without node ${id}`);

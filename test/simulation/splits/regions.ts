@@ -1,5 +1,5 @@
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
-import { places, type Region } from "../../../src/routing/regions.ts";
+import { locations, type Region } from "../../../src/routing/regions.ts";
 import type { Call } from "../../../src/routing/world.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { Isolate } from "./isolate.ts";
@@ -30,7 +30,7 @@ export class Regions extends Network {
 
   /** An isolate that has just started. */
   isolate(): Isolate {
-    const fixed = { env: {} as Call["env"], place: places[this.#client], preferred: undefined };
+    const fixed = { env: {} as Call["env"], location: locations[this.#client], preferred: undefined };
     return new Isolate(this.world, this, fixed);
   }
 

@@ -87,7 +87,7 @@ export class Turnover {
 
   /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a shard whose last pointer is gone. */
   #isFoundWithout(gone: Machine, { shard, regions, configuration, configurationIndex }: Ledger): boolean {
-    const known = new Set(regions.map((_, place) => place + 1));
+    const known = new Set(regions.map((_, index) => index + 1));
     for (const id of known) {
       const one = this.#network.machine(shard, id);
       if (one === gone || one.status?.phase !== "started") continue;

@@ -2,7 +2,7 @@ import type { LogId } from "../../../src/core/log/types.ts";
 import type { Document, Life, LogView } from "../../../src/core/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
-import type { PlacedConfiguration } from "../../../src/core/raft/state.ts";
+import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
 import {
   type Entry,
   type HardState,
@@ -19,7 +19,7 @@ import type {
   Holding,
   LogHead,
   NameRange,
-  RowPlace,
+  RowOwner,
   Storage,
 } from "../../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
@@ -45,7 +45,7 @@ export class Image {
   hardState: HardState = { currentTerm: 0, votedFor: null };
   sleepMark: SleepMark | null = null;
   /** The configurations of the log, in order. */
-  configurations: PlacedConfiguration[] = [];
+  configurations: IndexedConfiguration[] = [];
   snapshot: SnapshotMark = noSnapshot;
 
   apply({ persist, filled, chains }: Written): void {
@@ -73,7 +73,7 @@ export class Image {
 }
 
 /** The configurations in a list of entries. */
-export function configurationsIn(entries: readonly Entry[]): PlacedConfiguration[] {
+export function configurationsIn(entries: readonly Entry[]): IndexedConfiguration[] {
   return entries
     .filter(({ kind }) => kind === "configuration")
     .map(({ index, data }) => ({ index, configuration: decodeConfiguration(data) }));
@@ -290,8 +290,8 @@ export class Disk implements Storage {
     this.#inner.markDamaged(reason);
   }
 
-  placeOf(index: Index): RowPlace | null {
-    return this.#inner.placeOf(index);
+  ownerOf(index: Index): RowOwner | null {
+    return this.#inner.ownerOf(index);
   }
 
   keys(range: DocumentRange): readonly string[] {

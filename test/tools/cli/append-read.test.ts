@@ -134,7 +134,7 @@ describe("append and read", () => {
     const [all, begin] = [numbers(3_000), numbers(2_000)];
     await program.run("append", "trimmed", file("begin", begin), "--id", "p");
     await new Timberline({ url: cluster.url }).log("trimmed").trim(2_000);
-    // Until its rows are removed, the place of a batch is known.
+    // Until its rows are removed, the position of a batch is known.
     const headers = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
     const retry = () =>
       fetch(`${cluster.url}/v1/logs/trimmed/records`, { method: "POST", headers, body: "0" });

@@ -55,7 +55,7 @@ test.each([
 ] as const)(
   "what a log of %s accepts, in any way, comes through every tool as it was",
   async (kind, contentType, batches) => {
-    const withoutPlace = (lines: string) => lines.replaceAll(/^\{"seq":\d+,"timestamp":\d+,/gm, "{");
+    const withoutPosition = (lines: string) => lines.replaceAll(/^\{"seq":\d+,"timestamp":\d+,/gm, "{");
     const name = (tool: string) => namesAfter(`${kind}-${tool}`);
     const names = fc.tuple(name("log"), name("copy"), name("import"), name("restore"));
     await fc.assert(
@@ -69,9 +69,9 @@ test.each([
           for (const [seq, batch] of sent.entries()) await batch.send({ url: cluster.url, log, seq });
           const lines = sent.flatMap(({ records }) => records.map((one) => `${one}\n`)).join("");
           const read = await run("read", log, "--json");
-          expect(withoutPlace(read)).toBe(lines);
+          expect(withoutPosition(read)).toBe(lines);
           expect((await program.pipe(read, "append", copy, "--format", "records")).code).toBe(0);
-          expect(withoutPlace(await run("read", copy, "--json"))).toBe(lines);
+          expect(withoutPosition(await run("read", copy, "--json"))).toBe(lines);
           await run("export", log, "-o", file);
           const whole = readFileSync(file, "utf8");
           expect(whole.replaceAll(/,"producer":\{"id":"p","epoch":0,"seq":\d+\}\}$/gm, "}")).toBe(read);
@@ -297,8 +297,8 @@ describe("a backup", () => {
 
   test("names the logs that were not whole when it was made", async () => {
     const half = await another();
-    const place = { start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
-    const step = { kind: "restore", name: "begun", from: "file", step: { kind: "begin", ...place } };
+    const position = { start: 0, beyond: 0, createdAt: 1, contentType: null, fork: null };
+    const step = { kind: "restore", name: "begun", from: "file", step: { kind: "begin", ...position } };
     await fetch(`${half.url}/v1/cluster/restore`, {
       method: "POST",
       body: new Uint8Array(pack([step])),
@@ -422,7 +422,7 @@ describe("a backup", () => {
 });
 
 describe("an exported log", () => {
-  test("is imported with places, times, headers and producers", async () => {
+  test("is imported with positions, times, headers and producers", async () => {
     const log = client.log("source");
     await log.create();
     await log.append([{ json: { n: 1 }, headers: { a: "b" } }, { data: "é\n" }], { id: "both" });

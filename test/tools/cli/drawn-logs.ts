@@ -14,7 +14,7 @@ interface Target {
 
 /** A batch, with one way to append it. */
 interface Batch {
-  /** Each record as all readers get it, without its place and its time. */
+  /** Each record as all readers get it, without its position and its time. */
   readonly records: readonly string[];
   send(to: Target): Promise<void>;
 }

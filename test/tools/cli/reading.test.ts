@@ -46,9 +46,9 @@ test("a terminal gets records with their control characters shown, and a pipe ge
   const safe = "^[]0;root^G\t1\r\n2^M\\u009b2J\\u202e\n";
   expect(String(shown([text], "text", true))).toBe(safe);
   // Headers have no place for a control character in either.
-  const place = "0 1970-01-01T00:00:00.000Z a^J=^[  ";
-  expect(String(shown([text], "full", true))).toBe(place + safe);
-  expect(String(shown([text], "full", false))).toBe(place + bytes);
+  const position = "0 1970-01-01T00:00:00.000Z a^J=^[  ";
+  expect(String(shown([text], "full", true))).toBe(position + safe);
+  expect(String(shown([text], "full", false))).toBe(position + bytes);
   const json = String(shown([text], "json", true));
   expect(json).not.toMatch(/\p{Cc}(?!$)/u);
   expect(JSON.parse(json)).toEqual(JSON.parse(text));

@@ -11,7 +11,7 @@ import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import type { PeerStatus } from "../../../src/protocol/transport/status.ts";
 
 /** A configuration and where it stands. */
-export interface Placed {
+export interface Indexed {
   readonly configuration: Configuration;
   readonly configurationIndex: Index;
 }
@@ -24,24 +24,24 @@ export class FakeMembership {
   readonly refusals: (ChangeRefusal | null)[] = [];
 
   /** What the leader answers, and what is in force when all that follows by itself has happened. */
-  change(before: Placed, change: MembersChange): { readonly answer: Answer; readonly after: Placed } {
+  change(before: Indexed, change: MembersChange): { readonly answer: Answer; readonly after: Indexed } {
     const next = this.refusals.shift() ?? refusalOrNext(before, change);
     if (typeof next === "string")
       return { answer: { kind: "members-refused", reason: next, ...before }, after: before };
-    const begun = placedAfter(before, next);
-    const after = this.isQuick ? placedAfter(begun, finished(next)) : begun;
+    const begun = indexedAfter(before, next);
+    const after = this.isQuick ? indexedAfter(begun, finished(next)) : begun;
     return { answer: { kind: "members", ...begun }, after };
   }
 }
 
-function refusalOrNext({ configuration, configurationIndex }: Placed, change: MembersChange) {
+function refusalOrNext({ configuration, configurationIndex }: Indexed, change: MembersChange) {
   const state = { configuration, configurationIndex, commitIndex: configurationIndex };
   const leader = { termStart: toIndex(0), peers: new Map() };
   const options = { electionTimeoutMs: 1_000 };
   return nextConfiguration({ ...state, options } as unknown as State, leader as unknown as Leader, change, 0);
 }
 
-const placedAfter = ({ configurationIndex }: Placed, configuration: Configuration): Placed => ({
+const indexedAfter = ({ configurationIndex }: Indexed, configuration: Configuration): Indexed => ({
   configuration,
   configurationIndex: toIndex(configurationIndex + 10),
 });
@@ -52,7 +52,7 @@ function finished({ voters, learners, leaving, ...rest }: Configuration): Config
 }
 
 /** What a node tells of the members. */
-export function membersOfPlaced({ configuration, configurationIndex }: Placed): Members {
+export function membersOfIndexed({ configuration, configurationIndex }: Indexed): Members {
   const ids = votersOf(configuration);
   const members = ids.map((id) => ({ id, region: configuration.regions[id] ?? "" }));
   return { members, configurationIndex };

@@ -35,7 +35,7 @@ import type { AskOptions, Nodes } from "../../../src/routing/world.ts";
 import { FakeSocket } from "../../node/sessions/fake-socket.ts";
 import { command as entryOf, lastIndex as lastIndexOf, persist } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
-import { FakeMembership, membersOfPlaced, type Placed, peersOf } from "./fake-membership.ts";
+import { FakeMembership, type Indexed, membersOfIndexed, peersOf } from "./fake-membership.ts";
 
 /** Before: the node never hears of it. After: it does what was asked, and its answer is lost. */
 export type Fault = FailureReason | "lost-before" | "lost-after";
@@ -58,7 +58,7 @@ interface FakeNode {
   readonly identity: Identity;
   phase: Phase;
   /** The newest configuration that it has heard of. */
-  placed: Placed;
+  indexed: Indexed;
 }
 
 /**
@@ -119,11 +119,11 @@ export class FakeNodes implements Nodes {
     if (this.hanging.has(nameOf(address))) return new Promise(() => undefined);
     const node = this.#nodes.get(nameOf(address));
     if (node === undefined) return null;
-    const { identity, phase, placed } = node;
+    const { identity, phase, indexed } = node;
     const leader = this.leaders.get(address.shard) ?? null;
     const index = lastIndexOf(this.#log(address.shard));
     const isLeader = leader === identity.id;
-    const peers = isLeader ? peersOf(placed.configuration, leader, index) : [];
+    const peers = isLeader ? peersOf(indexed.configuration, leader, index) : [];
     return {
       ...{ identity, phase, role: isLeader ? "leader" : "follower", currentTerm: 1, leader },
       ...{ commitIndex: index, lastIndex: index, peers, corruptEntries: 0 },
@@ -138,7 +138,7 @@ export class FakeNodes implements Nodes {
         followsWriters: true,
         handedOver: isLeader ? { to: identity.id, cause: "request", at: this.clock } : null,
       },
-      ...{ ...placed, lastTerm: 1, snapshotIndex: 0 },
+      ...{ ...indexed, lastTerm: 1, snapshotIndex: 0 },
     };
   }
 
@@ -150,7 +150,7 @@ export class FakeNodes implements Nodes {
     this.#nodes.set(nameOf(address), {
       identity,
       phase: "prepared",
-      placed: { configuration, configurationIndex },
+      indexed: { configuration, configurationIndex },
     });
     return true;
   }
@@ -173,7 +173,7 @@ export class FakeNodes implements Nodes {
     return this.bootstrapRecords.get(shard) ?? null;
   }
 
-  /** The nodes of `main` have no place for a socket, so readers wait in their calls. */
+  /** The nodes of `main` have no permit for a socket, so readers wait in their calls. */
   refuseSockets(): void {
     for (const id of [1, 2, 3]) this.socketFaults.set(`main/${id}`, 429);
   }
@@ -254,29 +254,29 @@ export class FakeNodes implements Nodes {
   /** By what its leader knows. */
   #isOut({ shard, id }: NodeAddress): boolean {
     const leader = this.#nodes.get(`${shard}/${this.leaders.get(shard) ?? id}`);
-    return leader !== undefined && !isMember(leader.placed.configuration, id);
+    return leader !== undefined && !isMember(leader.indexed.configuration, id);
   }
 
   #membersAfter(address: NodeAddress, { knownIndex }: AskOptions): Members | null {
     const node = this.#nodes.get(nameOf(address));
     if (node?.phase !== "started") return null;
-    return node.placed.configurationIndex > knownIndex ? membersOfPlaced(node.placed) : null;
+    return node.indexed.configurationIndex > knownIndex ? membersOfIndexed(node.indexed) : null;
   }
 
   #change(shard: string, leader: number, change: MembersChange): Answer {
     const node = this.#nodes.get(`${shard}/${leader}`);
     if (node === undefined) throw new Error(`node ${leader} of ${shard} leads and is none`);
-    const { answer, after } = this.membership.change(node.placed, change);
+    const { answer, after } = this.membership.change(node.indexed, change);
     if (answer.kind === "members") this.#tell(shard, after);
     return answer;
   }
 
   /** All reachable nodes hear of it at once, also removed ones. The first voter continues to lead. */
-  #tell(shard: string, placed: Placed): void {
+  #tell(shard: string, indexed: Indexed): void {
     for (const [name, node] of this.#nodes) {
-      if (name.startsWith(`${shard}/`) && !this.down.has(name)) node.placed = placed;
+      if (name.startsWith(`${shard}/`) && !this.down.has(name)) node.indexed = indexed;
     }
-    const { voters } = placed.configuration;
+    const { voters } = indexed.configuration;
     if (!voters.includes(this.leaders.get(shard) ?? 0)) this.leaders.set(shard, voters[0] ?? null);
   }
 

@@ -195,7 +195,7 @@ describe("a signed token", () => {
     expect(answer).toMatchObject(isTaken ? { status: 200 } : refused);
   });
 
-  test("tells the nodes whose places its requests take, and ends a long poll with itself", async () => {
+  test("tells the nodes whose permits its requests take, and ends a long poll with itself", async () => {
     const api = await withLogs();
     const exp = now + 60;
     api.now = (exp + CLOCK_TOLERANCE_S - 3) * 1_000;

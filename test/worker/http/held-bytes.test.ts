@@ -82,7 +82,7 @@ describe.each(reads)("%s", (_, path, accept) => {
     expect(api.slept.at(-1)).toBeGreaterThan(500);
   });
 
-  test("holds a place until its reader takes it or hangs up", async () => {
+  test("holds a permit until its reader takes it or hangs up", async () => {
     const api = await withStreams();
     const cut = await stall(api, allButOnePage);
     const unread = await api.request("GET", path, { headers: { ...a, ...accept } });
@@ -151,7 +151,7 @@ test("the admin's bodies take no room", async () => {
   await cut();
 });
 
-test("the places of requests that run no more code expire", async () => {
+test("the permits of requests that run no more code expire", async () => {
   const api = await withStreams();
   const cut = await stall(api, wholeQuota);
   expect(await api.send("GET", page, { headers: a })).toMatchObject(refused);
@@ -161,7 +161,7 @@ test("the places of requests that run no more code expire", async () => {
 });
 
 test.each([
-  ["keeps its place while its reader makes progress", true, 429],
+  ["keeps its permit while its reader makes progress", true, 429],
   ["breaks off when its reader has stopped and its room is needed", false, 200],
 ])("an answer %s", async (_, reads, status) => {
   const api = await withStreams();
@@ -175,7 +175,7 @@ test.each([
   await cut();
 });
 
-test("an answer to HEAD holds no place", async () => {
+test("an answer to HEAD holds no permit", async () => {
   const api = await withStreams();
   const cut = await stall(api, allButOnePage);
   const head = async () => (await api.request("HEAD", page, { headers: a })).status;
@@ -183,7 +183,7 @@ test("an answer to HEAD holds no place", async () => {
   await cut();
 });
 
-test("unread events of a log hold a place, and their stream ends before the first event without room", async () => {
+test("unread events of a log hold a permit, and their stream ends before the first event without room", async () => {
   const api = await withStreams();
   const cut = await stall(api, allButOnePage);
   const events = await api.request("GET", "/v1/logs/a/records", {
@@ -218,7 +218,7 @@ test("a large list needs room as a page does", async () => {
 test("a client that hangs up gives back the room of its body and pages at once", () => {
   const [held, client] = [new HeldBytes(() => 0), new AbortController()];
   const request = new Request("http://log.test", { signal: client.signal });
-  new WorkingSet(request, held.place({ tenant: "a" })).add(MiB);
+  new WorkingSet(request, held.permit({ tenant: "a" })).add(MiB);
   expect(held.total).toBe(MiB);
   client.abort();
   expect([request.signal.aborted, held.total]).toEqual([true, 0]);
@@ -229,11 +229,11 @@ test.each([0, 64, MiB])(
   (at) => {
     const held = new HeldBytes(() => 0);
     const bytes = new Uint8Array(MiB + 1);
-    const places = ["1", "1", "2", "3"].map((address) => held.place({ tenant: "a", address }));
-    const copies = places.map((place, index) => place.share(index < 3 ? bytes : bytes.with(at, 1)));
+    const permits = ["1", "1", "2", "3"].map((address) => held.permit({ tenant: "a", address }));
+    const copies = permits.map((permit, index) => permit.share(index < 3 ? bytes : bytes.with(at, 1)));
     expect([new Set(copies).size, copies[3]?.[at]]).toEqual([2, 1]);
-    const left = places.map((place) => {
-      place.close();
+    const left = permits.map((permit) => {
+      permit.close();
       return Math.round(held.total / MiB);
     });
     expect([left, held.total]).toEqual([[2, 2, 1, 0], 0]);

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { LogRecord } from "../../../src/core/log/records.ts";
-import { type Place, parseOffset } from "../../../src/protocol/http/stream-offset.ts";
+import { parseOffset, type StreamPosition } from "../../../src/protocol/http/stream-offset.ts";
 import { TextFlow, tellableLength } from "../../../src/worker/streams/page-content.ts";
 import { PageEvents } from "../../../src/worker/streams/sse-events.ts";
 import { bytes, pageOf, text } from "./pages.ts";
@@ -77,9 +77,9 @@ describe("text over several pages", () => {
 });
 
 /** The data of all events `data`, and the position at which the last event `control` continues. */
-function read(events: string): { data: string; next: Place | null } {
+function read(events: string): { data: string; next: StreamPosition | null } {
   let data = "";
-  let next: Place | null = null;
+  let next: StreamPosition | null = null;
   for (const event of events.split("\n\n")) {
     const [name, ...lines] = event.split("\n");
     const value = lines.map((line) => line.slice(line.startsWith("data: ") ? 6 : 5)).join("\n");
@@ -114,7 +114,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
         at += length;
       }
       let told = "";
-      let place: Place = { seq: 0, byte: 0 };
+      let position: StreamPosition = { seq: 0, byte: 0 };
       let seq = 0;
       let isWithin = false;
       let events = new PageEvents("text", 0);
@@ -124,20 +124,20 @@ test("in whichever way a text is cut into records and pages, a reader that recon
         const page = pageOf(some, { from: seq, closed, ...(isLast ? {} : { tail: records.length }) });
         const { data, next } = read(events.of(page, 1));
         told += data;
-        place = next ?? place;
+        position = next ?? position;
         seq += some.length;
       };
       for (const { records: count, back } of steps) {
         // The record within which a reader continues exists, and comes first.
         take(Math.max(count, isWithin ? 1 : 0), false);
-        isWithin = back && place.byte > 0;
+        isWithin = back && position.byte > 0;
         if (!back) continue;
-        events = new PageEvents("text", place.byte);
-        seq = place.seq;
+        events = new PageEvents("text", position.byte);
+        seq = position.seq;
       }
       take(records.length, true);
       expect(told).toBe(utf8.decode.decode(whole).replaceAll(/\r\n|\r/g, "\n"));
-      expect(place).toEqual({ seq: records.length, byte: 0 });
+      expect(position).toEqual({ seq: records.length, byte: 0 });
     }),
     { numRuns: 2_000 },
   );

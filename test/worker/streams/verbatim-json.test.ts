@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { anyJsonLine, anyJsonText } from "../../apis/json-texts.ts";
-import { Place, settled } from "../../node/sessions/scene.ts";
+import { Scene, settled } from "../../node/sessions/scene.ts";
 import { json, Streams } from "./streams.ts";
 
 const ndjson = { "Content-Type": "application/x-ndjson" };
@@ -75,13 +75,13 @@ describe("a JSON value is kept as the text that was sent", () => {
     const given = fc.array(anyJsonText, { minLength: 1, maxLength: 3 });
     await fc.assert(
       fc.asyncProperty(given, async (texts) => {
-        const place = new Place();
-        const { session, wire } = place.open();
-        place.guard(() => session.message('{"kind":"tail","tail":1,"log":"a","from":"earliest"}'));
+        const scene = new Scene();
+        const { session, wire } = scene.open();
+        scene.guard(() => session.message('{"kind":"tail","tail":1,"log":"a","from":"earliest"}'));
         const records = texts.map((text) => `{"json": ${text}}`);
-        place.guard(() => session.message(`{"kind":"append","id":1,"log":"a","records":[${records}]}`));
+        scene.guard(() => session.message(`{"kind":"append","id":1,"log":"a","records":[${records}]}`));
         await settled();
-        place.pass();
+        scene.pass();
         const said = wire.texts.find((text) => text.includes('"kind":"records"'));
         for (const text of texts) expect(said).toContain(`"json":${text}}`);
       }),

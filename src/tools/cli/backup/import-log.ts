@@ -137,7 +137,7 @@ function assertFits({ number }: Line, imported: Imported, next: number, target: 
   if (seq !== next) throw new Failure(`Line ${number} has the record ${seq}, but ${next} comes next.`);
   if (next >= RESTORED_SEQ_MAX)
     throw new Failure(
-      `Line ${number} has the place ${next}, but records have places below ${RESTORED_SEQ_MAX}.`,
+      `Line ${number} has the position ${next}, but records have positions below ${RESTORED_SEQ_MAX}.`,
     );
   // A time in the future is allowed, because this machine's clock may be behind.
   if (timestamp > EXPIRES_AT_MAX)
@@ -152,7 +152,7 @@ function isTogether(a: Imported, b: Imported): boolean {
   return (["id", "epoch", "seq"] as const).every((part) => a.producer?.[part] === b.producer?.[part]);
 }
 
-/** The step for a batch. `end` is the place after its last record. */
+/** The step for a batch. `end` is the position after its last record. */
 function stepOf(batch: readonly Imported[], end: number, { now }: ImportTarget): BatchStep {
   const [first] = batch;
   return {

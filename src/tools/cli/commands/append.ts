@@ -55,7 +55,7 @@ export const append = command({
       try {
         total = { ...total, closed: (await timberline.log(log).close()).closed };
       } catch (error) {
-        if (total.records > 0) say(`Appended ${placeOf(total)}. Only closing the log failed:`);
+        if (total.records > 0) say(`Appended ${rangeOf(total)}. Only closing the log failed:`);
         throw error;
       }
     }
@@ -106,7 +106,7 @@ async function appendLive(
     for await (total of appendBatches(batches, target, true));
     return total;
   } catch (error) {
-    const appended = total === nothing ? "Appended nothing" : `Appended ${placeOf(total)}`;
+    const appended = total === nothing ? "Appended nothing" : `Appended ${rangeOf(total)}`;
     // Batches go one after the other, so none is under way when the input ends. But the last batch may have failed.
     if (error === stop.signal.reason) throw new Failure(`Interrupted. ${appended}.`, exitCodes.interrupted);
     if (total !== nothing) say(`${appended}. The rest failed:`);
@@ -130,10 +130,10 @@ function commandAgain(id: string): string {
 function summary(total: Total, seconds: number): string {
   if (total.records === 0) return "Appended nothing: the input is empty.";
   const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them stored before`;
-  return `Appended ${placeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
+  return `Appended ${rangeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
 }
 
-function placeOf({ records, start, end }: Total): string {
+function rangeOf({ records, start, end }: Total): string {
   if (start === null) return `${records} records`;
   return records === 1 ? `1 record at ${start}` : `${records} records at ${start} to ${(end ?? 0) - 1}`;
 }

@@ -54,7 +54,7 @@ function moment(text: string): Moment {
 }
 
 export const exportLog = command({
-  about: "Write a log's records as lines of JSON, with their places, times, headers and producers.",
+  about: "Write a log's records as lines of JSON, with their positions, times, headers and producers.",
   example: "orders -o orders.ndjson",
   takes: { log, output },
   async run({ log, output }) {

@@ -11,7 +11,7 @@ export const output = option("-o, --output <FILE>", "write to a file");
 
 const format = option(
   "--format <FORMAT>",
-  "the bytes as they were appended, with place and time, or JSON (as --json)",
+  "the bytes as they were appended, with position and time, or JSON (as --json)",
   outputFormats,
   "text",
 );
@@ -22,7 +22,7 @@ export const read = command({
   takes: {
     log,
     from: option(
-      "--from <PLACE>",
+      "--from <POSITION>",
       "a sequence number, earliest, snapshot, -N (the last N) or time:2026-01-31T08:00Z",
       position,
       "earliest",
@@ -67,17 +67,17 @@ export const tail = command({
     log,
     lines: option("-n, --lines <N>", "how many records", whole(), "10"),
     follow: option("-f, --follow", "wait for more"),
-    place: option(
-      "--from <PLACE>",
+    start: option(
+      "--from <POSITION>",
       "begin there instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
       position,
     ),
     format,
   },
-  async run({ log, lines, follow, place, format }) {
+  async run({ log, lines, follow, start, format }) {
     const { connection } = connect();
     const path = logPath(log, "records");
-    const from = place ?? (lines === 0 ? "tail" : { last: lines });
+    const from = start ?? (lines === 0 ? "tail" : { last: lines });
     if (follow) endWithReader();
     const chosen = globalOptions.json ? "json" : format;
     const pages = follow ? followLines(connection, path, from) : readLines(connection, path, { from });
@@ -91,7 +91,7 @@ export const tail = command({
 /** Each page waits this long for the next record, ms. */
 const waitMs = 30_000;
 
-/** The records from a place on, and then each new one, until the log is closed. It waits through an outage of any length. */
+/** The records from a position on, and then each new one, until the log is closed. It waits through an outage of any length. */
 export async function* followLines(
   connection: Connection,
   path: string,

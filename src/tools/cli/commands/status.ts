@@ -245,7 +245,7 @@ function wrongRegions({ members }: ShardSummary): Health | null {
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   const misplaced = members.find(({ region }) => region in elsewhere);
   if (misplaced !== undefined) {
-    const text = `${misplacedText(regions)} Choose its place yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
+    const text = `${misplacedText(regions)} Choose its region yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
     return { level: "warning", text };
   }
   if (twice === undefined) return null;

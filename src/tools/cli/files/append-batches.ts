@@ -9,7 +9,7 @@ import { say } from "../output.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
 /**
- * Where batches go, and with which options. `expectedSeq` is the place of the first record, and no other writer may come between
+ * Where batches go, and with which options. `expectedSeq` is the position of the first record, and no other writer may come between
  * the batches. `close` is sent with the last batch. The other options are sent with every batch.
  */
 export interface AppendTarget extends AppendTerms {
@@ -88,7 +88,7 @@ async function assertSameLog({ connection, log }: AppendTarget, storedAt: number
 }
 
 /** Where a batch is, and whether an earlier run had appended it. */
-type Place = Pick<Total, "start" | "end" | "closed"> & {
+type BatchPosition = Pick<Total, "start" | "end" | "closed"> & {
   readonly duplicate: boolean;
   readonly timestamp?: number;
 };
@@ -97,21 +97,21 @@ async function appendOnce(
   records: readonly string[],
   batch: ProducerBatch,
   target: AppendTarget,
-): Promise<Place> {
+): Promise<BatchPosition> {
   const { connection, log, id, onCreated, ...options } = target;
   try {
-    const place = await appendBatch(connection, log, records, batch, options);
-    const { start, end, duplicate, created } = place;
+    const position = await appendBatch(connection, log, records, batch, options);
+    const { start, end, duplicate, created } = position;
     if (created) onCreated?.();
     // A duplicate gets the positions of the first attempt, which may have had other records.
     if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
       throw new Failure(
         `An append with the id ${id} has stored other records before. To go on with them, give the same input. For a new input, change --id or leave it out.`,
       );
-    return place;
+    return position;
   } catch (error) {
     if (!isProblem(error, "batch-trimmed")) throw error;
-    // The batch's place is known only if no other writer could come between.
+    // The batch's position is known only if no other writer could come between.
     const { expectedSeq: start = null } = target;
     return {
       start,

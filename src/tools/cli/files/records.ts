@@ -81,7 +81,7 @@ function jsonRecord(line: Line): Outgoing {
   return { text: `{"json":${line.bytes}}`, bytes: line.bytes.length };
 }
 
-/** A copy of a record that `read --json` wrote. It gets a new place and a new time. */
+/** A copy of a record that `read --json` wrote. It gets a new position and a new time. */
 function sameRecord(line: Line): Outgoing {
   const { data, base64, headers } = Object(parsedRecord(line, asLines)) as Readonly<Record<string, unknown>>;
   const json = memberText(line, "json");

@@ -43,20 +43,20 @@ async function replace(path: string, source: Readable): Promise<void> {
   }
 }
 
-/** How records are shown: their bytes as they were appended, with their place and time, or as JSON. */
+/** How records are shown: their bytes as they were appended, with their position and time, or as JSON. */
 export const outputFormats = ["text", "full", "json"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
 /** The output for records that come as lines of NDJSON. Control characters are made visible only on a terminal. */
 export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
-  if (format === "full") return Buffer.concat(lines.flatMap((line) => withPlace(line, isOnTerminal)));
+  if (format === "full") return Buffer.concat(lines.flatMap((line) => withPosition(line, isOnTerminal)));
   const bytes = Buffer.concat(
     lines.map((line) => (format === "json" ? Buffer.from(`${line}\n`) : bytesIn(line))),
   );
   return isOnTerminal ? Buffer.from(visibleLines(String(bytes))) : bytes;
 }
 
-function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
+function withPosition(line: string, isOnTerminal: boolean): readonly Buffer[] {
   const {
     before,
     seq = `snapshot before ${before}`,
@@ -69,10 +69,10 @@ function withPlace(line: string, isOnTerminal: boolean): readonly Buffer[] {
     readonly headers?: Readonly<Record<string, string>>;
   };
   const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
-  const place = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
+  const position = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
   const bytes = shown([line], "text", isOnTerminal);
   const end = bytes.at(-1) === 0x0a ? "" : "\n";
-  return [Buffer.from(`${place}  `), bytes, Buffer.from(end)];
+  return [Buffer.from(`${position}  `), bytes, Buffer.from(end)];
 }
 
 /** Throws `Failure` if a new file can't be at `path`, because its directory is missing. */

@@ -41,10 +41,10 @@ export const configurationOutput = z
 
 type ConfigurationOutput = z.infer<typeof configurationOutput>;
 
-type Placed = Pick<Identity, "configuration" | "configurationIndex">;
+type Indexed = Pick<Identity, "configuration" | "configurationIndex">;
 
-export function configurationOf(placed: Placed): ConfigurationOutput {
-  const { configuration, configurationIndex: index } = placed;
+export function configurationOf(indexed: Indexed): ConfigurationOutput {
+  const { configuration, configurationIndex: index } = indexed;
   const { voters, outgoing, learners, leaving } = configuration;
   return {
     index,

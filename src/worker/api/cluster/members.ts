@@ -15,12 +15,12 @@ import { json, queryWith, route } from "../../http/api-route.ts";
 import { reachShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 
-const placeInput = z.strictObject({ region: z.enum(regions) });
+const locationInput = z.strictObject({ region: z.enum(regions) });
 
 const membersInput = z
   .strictObject({
     add: z
-      .array(placeInput)
+      .array(locationInput)
       .max(NODES_MAX)
       .default([])
       .describe("New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions."),
@@ -87,8 +87,8 @@ type AskedChange = z.infer<typeof membersInput>;
 
 /** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
 async function change(ctx: RequestContext, asked: AskedChange): Promise<Response> {
-  const places = asked.add.map(({ region }) => region);
-  assertWithin(ctx.call.env, places, "The body", "invalid-body");
+  const locations = asked.add.map(({ region }) => region);
+  assertWithin(ctx.call.env, locations, "The body", "invalid-body");
   for (;;) {
     const { answer, added } = await attempt(ctx, asked);
     if (answer.kind === "members") {

@@ -248,8 +248,8 @@ async function counted(
   );
   // A shard that has split since its count began has also counted logs of the next shard.
   const used = await Promise.all(
-    once.map((one, place) => {
-      const next = once[place + 1]?.there.shard;
+    once.map((one, nth) => {
+      const next = once[nth + 1]?.there.shard;
       const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
       return hasSplit ? usedIn(one.there, prefix, calls, fresh) : one;
     }),

@@ -31,8 +31,8 @@ const putQuery = queryWith({
 
 const savedOutput = z
   .object({
-    before: z.int().min(0).describe("The place of the log's snapshot now."),
-    stored: z.boolean().describe("False: the log had a snapshot at this place or a later one, and keeps it."),
+    before: z.int().min(0).describe("The position of the log's snapshot now."),
+    stored: z.boolean().describe("False: the log had a snapshot at this position or later, and keeps it."),
   })
   .openapi("SnapshotSaved", { example: { before: 1, stored: true } });
 
@@ -40,7 +40,7 @@ const savedOutput = z
 export const putSnapshot = route({
   summary: "Store a snapshot",
   description:
-    "A log keeps one snapshot: the state of an application at a place in the log. Only a snapshot at a later place replaces it, so the request can be sent again. The records from `before` on must not be trimmed.",
+    "A log keeps one snapshot: the state of an application at a position in the log. Only a snapshot at a later position replaces it, so the request can be sent again. The records from `before` on must not be trimmed.",
   allows: "admin",
   problems: [...noWrite, "beyond-tail", "trimmed", "too-large", "storage-full", "quota-exceeded"],
   params: logParams,

@@ -177,7 +177,7 @@ async function open(
   const grant = { actions: [], prefix: log, expiresAt };
   const position = positionAt(log, first, TAIL_CREDIT);
   // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
-  const call = ctx.call.place === null ? ctx.call : reader.atSameNode(ctx.call);
+  const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
   return openSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
 }
 

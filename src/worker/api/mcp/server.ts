@@ -166,7 +166,7 @@ async function called(
   return { content: [{ type: "text", text: await response.text() }], isError: !response.ok };
 }
 
-/** Sends requests to the app within this isolate. They have the caller's permissions, tenant, place and trace. */
+/** Sends requests to the app within this isolate. They have the caller's permissions, tenant, location and trace. */
 function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant): Ask {
   const { url, signal, cf } = c.req.raw;
   const env = { ...c.env, mount: { prefix: prefixOf(c.env), authorize: async () => grant } };

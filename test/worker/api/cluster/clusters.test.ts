@@ -115,8 +115,8 @@ describe("the cluster", () => {
   test("serves on with a node that lost its storage, and does not set it up again", async () => {
     await api.send("PUT", "/v1/logs/a");
     api.nodes.loseStorage("main/3");
-    const place = { latitude: "50", longitude: "4" };
-    expect(await api.send("GET", "/v1/logs/a", { cf: place })).toMatchObject({ status: 200 });
+    const location = { latitude: "50", longitude: "4" };
+    expect(await api.send("GET", "/v1/logs/a", { cf: location })).toMatchObject({ status: 200 });
     // Not what its leader still believes of its log.
     expect((await api.send("GET", "/v1/cluster")).json.members[2]).toEqual({
       ...{ id: 3, region: expect.any(String), part: "voter", state: "absent" },

@@ -141,7 +141,7 @@ describe("a change that does not come about", () => {
     expect(await members()).toEqual([1, 2, 3, 4]);
   });
 
-  test("leaves nodes that the next one takes, if it has the same place for them", async () => {
+  test("leaves nodes that the next one takes, if it has the same location for them", async () => {
     api.nodes.membership.refusals.push(null, "change-under-way");
     expect(await change({ add: [{ region: "oc" }] })).toMatchObject(problem(409, "members-change-under-way"));
     expect(await members()).toEqual([1, 2, 3]);
@@ -161,11 +161,11 @@ describe("a change that does not come about", () => {
 
   test("changes nothing when a new node can't be reached", async () => {
     api.nodes.down.add("main/5");
-    const places = { add: [{ region: "oc" }, { region: "me" }] };
-    expect(await change(places)).toMatchObject(problem(503, "cluster-incomplete"));
+    const locations = { add: [{ region: "oc" }, { region: "me" }] };
+    expect(await change(locations)).toMatchObject(problem(503, "cluster-incomplete"));
     expect(await members()).toEqual([1, 2, 3]);
     api.nodes.down.clear();
-    expect(await change(places)).toMatchObject({ status: 202, json: { added: [4, 5] } });
+    expect(await change(locations)).toMatchObject({ status: 202, json: { added: [4, 5] } });
   });
 
   test("may have happened when its answer is lost, which shows in the status", async () => {

@@ -20,23 +20,23 @@ const value = { format: "text", headers: [], value: new Uint8Array([0x61]) } as 
 
 /** Steps near one place, so that many of them go on with each other. */
 function stepsAt(first: number) {
-  const place = fc.nat(4).map((more) => first + more);
+  const position = fc.nat(4).map((more) => first + more);
   const begin = fc.record({
     kind: fc.constant("begin"),
-    ...{ start: fc.constant(first), beyond: place, createdAt: time, contentType: fc.constant(null) },
-    fork: fc.option(fc.record({ sourceName: fc.constant("b"), anchor: place, subOffset: large }), {
+    ...{ start: fc.constant(first), beyond: position, createdAt: time, contentType: fc.constant(null) },
+    fork: fc.option(fc.record({ sourceName: fc.constant("b"), anchor: position, subOffset: large }), {
       freq: 2,
     }),
   });
   const batch = fc
-    .record({ start: place, count: fc.integer({ min: 1, max: 3 }), timestamp: time, producer })
+    .record({ start: position, count: fc.integer({ min: 1, max: 3 }), timestamp: time, producer })
     .map((rest) => {
       const records = encodeRecords(Array.from({ length: rest.count }, () => value));
       return { kind: "batch", ...rest, records };
     });
   const emptied = batch.map((one) => ({ ...one, records: new Uint8Array() }));
   const state = fc.record({
-    ...{ earliest: place, closed: fc.boolean(), closedBy: producer },
+    ...{ earliest: position, closed: fc.boolean(), closedBy: producer },
     ...{ fencingToken: fc.constant(null), writerSeq: fc.constant(null) },
     ...{ ttlSeconds: fc.option(upTo(TTL_SECONDS_MAX)), expiresAt: fc.option(time) },
     retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
@@ -44,13 +44,17 @@ function stepsAt(first: number) {
   });
   const finish = fc.record({
     kind: fc.constant("finish"),
-    ...{ tail: place, state, timestamp: time, producer, deleted: fc.boolean() },
+    ...{ tail: position, state, timestamp: time, producer, deleted: fc.boolean() },
   });
-  const skip = fc.record({ kind: fc.constant("skip"), to: place });
-  const consumer = fc.record({ kind: fc.constant("consumer"), consumer: fc.constant("c"), position: place });
+  const skip = fc.record({ kind: fc.constant("skip"), to: position });
+  const consumer = fc.record({
+    kind: fc.constant("consumer"),
+    consumer: fc.constant("c"),
+    position: position,
+  });
   const step = fc.oneof(begin, batch, batch, emptied, skip, consumer, finish);
   const name = fc.constantFrom("b", "c");
-  // A finish seldom names the log's tail by chance. So the last one tries each place.
+  // A finish seldom names the log's tail by chance. So the last one tries each position.
   const ending = fc.tuple(name, finish).map(([name, last]) =>
     [0, 1, 2, 3, 4].map((more) => {
       const tail = first + more;

@@ -31,12 +31,12 @@ export class Worker {
 
   /** Follows a log that has the records before `tail` and gets no others. */
   consume(tail: number, options: ConsumeOptions = {}): Consumption<number> {
-    const follow = async function* (place: { readonly from: number; readonly signal: AbortSignal }) {
-      for (let seq = place.from; seq < tail; seq++) {
-        place.signal.throwIfAborted();
+    const follow = async function* (range: { readonly from: number; readonly signal: AbortSignal }) {
+      for (let seq = range.from; seq < tail; seq++) {
+        range.signal.throwIfAborted();
         yield { seq, timestamp: 0, headers: {}, json: seq } satisfies LogRecord<number>;
       }
-      await within(new Promise(() => {}), place.signal);
+      await within(new Promise(() => {}), range.signal);
     };
     return new Consumption(this.consumer, follow, { lease: "30s", ...options });
   }

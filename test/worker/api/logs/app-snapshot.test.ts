@@ -36,7 +36,7 @@ describe("a snapshot", () => {
     expect([await saved(), (await api.read("a")).json.records]).toMatchObject([null, seqs(2, 3)]);
   });
 
-  test("trims up to its own place, also if a newer snapshot stays", async () => {
+  test("trims up to its own position, also if a newer snapshot stays", async () => {
     await save("before=3");
     expect((await save("before=2&trim=true")).json).toEqual({ before: 3, stored: false });
     expect((await api.read("a")).json.records).toMatchObject(seqs(2, 3));

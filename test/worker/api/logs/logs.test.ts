@@ -220,7 +220,7 @@ describe("the list of logs", () => {
       const page = await names(`limit=3${cursor && `&cursor=${cursor}`}`);
       seen.push(...page.names);
       cursor = page.cursor ?? "";
-      // Around the place that the cursor names, that place itself included, and at both ends.
+      // Around the position that the cursor names, that position itself included, and at both ends.
       for (const name of goes.splice(0, 2)) await api.send("DELETE", `/v1/logs/${name}`);
       for (const name of [`a${round}`, `${seen.at(-1)}.new`, `z${round}`])
         await api.send("PUT", `/v1/logs/${name}`);
