@@ -17,7 +17,7 @@ import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { firstShard, type Shard } from "./shard.ts";
 import { type Found, type LogQuery, Shards } from "./shards.ts";
-import { Roster } from "./targets.ts";
+import { MembershipCache } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
 /** A request together with its shard. All of its calls to the cluster share one deadline. */
@@ -57,14 +57,14 @@ export interface Api {
   readonly world: World;
   readonly router: Router;
   readonly shards: Shards;
-  readonly roster: Roster;
+  readonly membership: MembershipCache;
 }
 
 /** Creates the state of an isolate. */
 export function createApi(world: World): Api {
-  const roster = new Roster();
-  const router = new Router(world, roster);
-  return { world, router, shards: new Shards(router, roster), roster };
+  const membership = new MembershipCache();
+  const router = new Router(world, membership);
+  return { world, router, shards: new Shards(router, membership), membership };
 }
 
 /** The parameters of every read, see `consistencyQuery`. */
@@ -118,8 +118,8 @@ export function inEachShard<T>(
   ctx: RequestContext,
   work: (shard: RequestContext) => Promise<T>,
 ): Promise<readonly T[]> {
-  const { roster } = ctx.api;
-  const known = (): readonly Shard[] => roster.shards(ctx.shard) ?? [ctx.shard];
+  const { membership } = ctx.api;
+  const known = (): readonly Shard[] => membership.shards(ctx.shard) ?? [ctx.shard];
   return inEach(
     () => known().map(({ name }) => name),
     (name) => work({ ...ctx, shard: known().find((shard) => shard.name === name) ?? ctx.shard }),

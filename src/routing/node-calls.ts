@@ -27,7 +27,7 @@ import {
   shardStatus,
   tryBootstrapRecord,
 } from "./shard-status.ts";
-import { LeaderHints, type Roster, type Target } from "./targets.ts";
+import { LeaderHints, type MembershipCache, type Target } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
 /** The time limit to wake a follower, ms. */
@@ -36,13 +36,13 @@ const wakeMs = 1_000;
 /** The calls of one isolate to the nodes, and what it learns from them: who the members are, who leads, and who is silent. */
 export class NodeCalls {
   readonly world: World;
-  readonly roster: Roster;
+  readonly membership: MembershipCache;
   readonly silent = new SilentNodes();
   readonly hints = new LeaderHints(this.silent);
 
-  constructor(world: World, roster: Roster) {
+  constructor(world: World, membership: MembershipCache) {
     this.world = world;
-    this.roster = roster;
+    this.membership = membership;
   }
 
   /**
@@ -66,7 +66,7 @@ export class NodeCalls {
     build: () => R,
   ): Promise<Answered<DoneAnswer<R>>> {
     const calls = new HedgedCalls<Answered<AnswerOf<R>>>();
-    let present = this.roster.present(shard);
+    let present = this.membership.present(shard);
     let order = this.readers(call, present);
     // After some failures each node is asked only once: neither an overloaded node nor an archive that is down should get more requests.
     let isHopeless = false;
@@ -99,12 +99,12 @@ export class NodeCalls {
         answer.limit,
       );
       // Another request may have learned of newer members meanwhile.
-      const hasNewMembers = this.roster.present(shard) !== present;
+      const hasNewMembers = this.membership.present(shard) !== present;
       isHopeless = isFinal(answer) || answer.reason === "archive-unavailable";
       if (!isHopeless || hasNewMembers || at < order.length)
         await this.pause(call, shard, attempts, hasNewMembers);
-      if (this.roster.present(shard) === present) continue;
-      present = this.roster.present(shard);
+      if (this.membership.present(shard) === present) continue;
+      present = this.membership.present(shard);
       order = this.readers(call, present);
       at = 0;
     }
@@ -115,7 +115,7 @@ export class NodeCalls {
    * a node that is nearer than the one which serves the request, and only such a node is missed.
    */
   probe(call: Call, shard: Shard): void {
-    for (const node of this.roster.present(shard).members)
+    for (const node of this.membership.present(shard).members)
       if (this.silent.takeProbe(node, this.world.now())) void this.isThere(call, shard, node);
   }
 
@@ -136,16 +136,17 @@ export class NodeCalls {
 
   /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
   takeStatusCheck(shard: Shard): boolean {
-    return this.silent.takeStatusCheck(this.roster.present(shard), this.world.now());
+    return this.silent.takeStatusCheck(this.membership.present(shard), this.world.now());
   }
 
   /** Waits between two attempts. If nodes are empty, it creates the cluster instead, or checks the shard's status. */
   async pause(call: Call, shard: Shard, attempts: Attempts, isNamed: boolean): Promise<void> {
     // A later shard is created only if a node has told the number of shards. A wrong `SHARDS` would give slots a second owner.
-    const mayCreate = firstSlotOf(shard.name) === 0 || this.roster.shards(shard) !== null;
+    const mayCreate = firstSlotOf(shard.name) === 0 || this.membership.shards(shard) !== null;
     if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap())
       return this.#create(call, shard, attempts);
-    if (!attempts.takeStatusCheck(this.roster.present(shard).members.length)) return attempts.pause(isNamed);
+    if (!attempts.takeStatusCheck(this.membership.present(shard).members.length))
+      return attempts.pause(isNamed);
     const { emptiness } = await this.status(call, shard, attempts.leftMs() / 2);
     if (emptiness === "lost") throw attempts.problem(shardLost(shard.name));
   }
@@ -153,7 +154,7 @@ export class NodeCalls {
   /** Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
   async #create(call: Call, shard: Shard, attempts: Attempts): Promise<void> {
     try {
-      await bootstrap(call.nodes, this.roster.exact(shard), attempts.leftMs() / 2);
+      await bootstrap(call.nodes, this.membership.exact(shard), attempts.leftMs() / 2);
     } catch (error) {
       if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
       const { cause } = error;
@@ -179,7 +180,7 @@ export class NodeCalls {
       heard?.(status);
       this.#learnFrom(shard, status);
     };
-    const { members } = this.roster.present(shard);
+    const { members } = this.membership.present(shard);
     // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
     const others: Others = async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
@@ -190,17 +191,18 @@ export class NodeCalls {
     const seen = await shardStatus(call.nodes, members, timeoutMs, learn, others, call.graceMs);
     if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
     // The nodes of a shard that is only planned must be empty.
-    if (shard.isSplitOff && !this.roster.shards(shard)?.some(({ name }) => name === shard.name)) return seen;
-    const searching = search(call.nodes, shard, this.roster.present(shard).members, learn);
+    if (shard.isSplitOff && !this.membership.shards(shard)?.some(({ name }) => name === shard.name))
+      return seen;
+    const searching = search(call.nodes, shard, this.membership.present(shard).members, learn);
     const found = await orElse(until - this.world.now(), searching, null);
-    if (found?.shards) this.roster.learnShards(shard, found.shards);
+    if (found?.shards) this.membership.learnShards(shard, found.shards);
     return found?.seen ?? seen;
   }
 
   #learnFrom(shard: Shard, { configuration, configurationIndex: index, commitIndex }: Status): void {
     // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
     const configurationIndex = toIndex(Math.min(index, commitIndex + 1));
-    this.roster.learn(shard, { members: votersIn(configuration), configurationIndex });
+    this.membership.learn(shard, { members: votersIn(configuration), configurationIndex });
   }
 
   /**
@@ -222,8 +224,8 @@ export class NodeCalls {
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.isThere(call, shard, node);
     const slow = onSlow && this.silent.watch(node, { ...watched, onSlow, probe });
-    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.roster.configurationIndex(shard) };
-    const suspects = this.silent.suspectsIn(this.roster.present(shard)).filter((id) => id !== node.id);
+    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.membership.configurationIndex(shard) };
+    const suspects = this.silent.suspectsIn(this.membership.present(shard)).filter((id) => id !== node.id);
     try {
       const { answer, members, shards } = await call.nodes.ask(
         node,
@@ -233,10 +235,10 @@ export class NodeCalls {
       this.silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
       if (answer.kind !== "failure" && !isLocal(request))
         this.silent.served(node, now(), now() - sentAt, hedgeMs);
-      if (members !== null) this.roster.learn(shard, members);
+      if (members !== null) this.membership.learn(shard, members);
       const { cuts }: Answer = answer;
       if (shards !== undefined || cuts !== undefined || answer.kind !== "failure")
-        this.roster.learnShards(shard, shards ?? 1, cuts);
+        this.membership.learnShards(shard, shards ?? 1, cuts);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;

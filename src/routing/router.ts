@@ -48,7 +48,7 @@ export class Router extends NodeCalls {
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
     const attempts = new Attempts(this.world, call, shard.name);
     const isServed =
-      needsNoLeader(build()) && this.roster.present(shard).members.some((one) => !this.silent.has(one));
+      needsNoLeader(build()) && this.membership.present(shard).members.some((one) => !this.silent.has(one));
     if (!isServed && this.takeStatusCheck(shard)) await this.status(call, shard, attempts.leftMs() / 2);
     this.probe(call, shard);
     const { answer, node } = await this.toAny(call, shard, attempts, build);
@@ -60,7 +60,7 @@ export class Router extends NodeCalls {
    * preferred, followers come first, because they have less to do. Silent nodes come last.
    */
   hosts(call: Call, shard: Shard): readonly NodeAddress[] {
-    const present = this.roster.present(shard);
+    const present = this.membership.present(shard);
     if (call.location !== null || call.preferred !== undefined) return this.readers(call, present);
     const leader = this.hints.leader(present);
     const others = present.members.filter((member) => member !== leader);

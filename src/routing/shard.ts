@@ -17,13 +17,13 @@ export const NODES_MAX = 7;
  */
 export interface Shard {
   readonly name: string;
-  /** How many shards the cluster had at its bootstrap. This may be only what is configured: `Roster.exact` has the true number. */
+  /** How many shards the cluster had at its bootstrap. This may be only what is configured: `MembershipCache.exact` has the true number. */
   readonly shards: number;
   /** Set for a shard that a split has made. It has no bootstrap. */
   readonly isSplitOff?: true;
   /** The regions of its bootstrap. */
   readonly regions: readonly string[];
-  /** The members of its bootstrap, or newer ones from the roster. */
+  /** The members of its bootstrap, or newer ones from the membership cache. */
   readonly members: readonly NodeAddress[];
 }
 

@@ -10,7 +10,7 @@ import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../pr
 import { canRepeat, isShardLost } from "./attempts.ts";
 import type { Router } from "./router.ts";
 import type { Shard } from "./shard.ts";
-import type { Roster } from "./targets.ts";
+import type { MembershipCache } from "./targets.ts";
 import type { Call } from "./world.ts";
 
 /** A query about one log. */
@@ -47,18 +47,18 @@ const hopsMax = 2 * shardsMax + 1;
  */
 export class Shards {
   readonly #router: Router;
-  readonly #roster: Roster;
+  readonly #membership: MembershipCache;
   /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one. */
   readonly #aliases = new Map<string, number>();
 
-  constructor(router: Router, roster: Roster) {
+  constructor(router: Router, membership: MembershipCache) {
     this.#router = router;
-    this.#roster = roster;
+    this.#membership = membership;
   }
 
   /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
   holder(cluster: Shard, name: string): Holder {
-    const shards = this.#roster.shards(cluster);
+    const shards = this.#membership.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
     const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
     const isAlone = shards.length === 1 && shards[0]?.name === cluster.name;
@@ -104,7 +104,7 @@ export class Shards {
 
   /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
   #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
-    return consistency === "local" && minIndex > 0 && this.#roster.hasSeveral(cluster);
+    return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
   }
 
   /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
@@ -157,12 +157,12 @@ export class Shards {
     };
     for (let known: readonly Shard[] | null = null, slot = 0; ; ) {
       const outcome = await this.#follow(call, cluster, name, send, true);
-      if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#roster.hasSeveral(cluster))
+      if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#membership.hasSeveral(cluster))
         return outcome;
       // If the shards are still the same after an attempt, no split has come between the name and its source.
-      if (known === this.#roster.shards(cluster))
+      if (known === this.#membership.shards(cluster))
         return asked.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
-      known = this.#roster.shards(cluster);
+      known = this.#membership.shards(cluster);
       const query = { kind: "describe", name: source } as const;
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
       const { result } = await this.query(call, cluster, source, () => request);
@@ -210,7 +210,7 @@ export class Shards {
   }
 
   #shardAt(cluster: Shard, slot: number): Shard {
-    return shardAt(this.#roster.shards(cluster) ?? [], slot);
+    return shardAt(this.#membership.shards(cluster) ?? [], slot);
   }
 }
 

@@ -176,7 +176,7 @@ export interface Backing {
 export function backingOf(api: Api, begin: () => Call): Backing {
   let first: Shard | null = null;
   const known = (): readonly Shard[] => {
-    const shards = first && api.roster.shards(first);
+    const shards = first && api.membership.shards(first);
     // A guess would make the streams of the other shards look deleted.
     if (shards === null) throw new Error("the shards of the cluster are not known yet");
     return shards;

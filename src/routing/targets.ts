@@ -109,7 +109,7 @@ export class LeaderHints {
  * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
  * members, step by step.
  */
-export class Roster {
+export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
   /** The shards of a cluster in the order of their slots, by the name of any of them. */
   readonly #shards = new Map<string, readonly Shard[]>();

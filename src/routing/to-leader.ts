@@ -75,7 +75,7 @@ export class LeaderCall<R extends LeaderRequest> {
   }
 
   get #present(): Shard {
-    return this.#router.roster.present(this.#shard);
+    return this.#router.membership.present(this.#shard);
   }
 
   get #isRepeatable(): boolean {

@@ -25,7 +25,7 @@ function askMembers(
   heard?: () => void,
 ): Promise<ShardStatus> {
   return api.router.status(call, shard, timeoutMs, ({ identity, cuts }) => {
-    api.roster.learnShards(shard, identity.shards ?? 1, cuts);
+    api.membership.learnShards(shard, identity.shards ?? 1, cuts);
     heard?.();
   });
 }
@@ -134,11 +134,11 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
 
 /** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
 const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
-  api.roster.shards(shard) ?? shardsOf(shard);
+  api.membership.shards(shard) ?? shardsOf(shard);
 
 /** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */
 export async function countShards(ctx: RequestContext): Promise<void> {
-  if (ctx.api.roster.shards(ctx.shard) === null) await askUntil(ctx, () => true);
+  if (ctx.api.membership.shards(ctx.shard) === null) await askUntil(ctx, () => true);
 }
 
 /** Asks the members of the context's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */

@@ -68,9 +68,9 @@ async function termLed(
   id: NodeId,
   until: number,
 ): Promise<Term | null> {
-  const { world, roster } = api;
+  const { world, membership } = api;
   while (world.now() < until) {
-    const member = roster.present(shard).members.find((candidate) => candidate.id === id);
+    const member = membership.present(shard).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(shard.name, id);
     // Asks only this member, because another member that hangs would delay the answer.
     const status = await statusOf(call.nodes, member, until - world.now());

@@ -120,7 +120,7 @@ async function attempt(
   assertSize(before.configuration, asked);
   const incomplete =
     "Not all new nodes could be reached. No member was changed: send the same request again.";
-  const exact = api.roster.exact(shard);
+  const exact = api.membership.exact(shard);
   const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
   await leaveTombstones(call.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });

@@ -12,7 +12,7 @@ const [turnsMax, callsMax] = [32, 16];
  * later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
-  const hasSeveralShards = (): boolean => (ctx.api.roster.shards(ctx.shard)?.length ?? 1) > 1;
+  const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralShards()) return inTurns(ctx, steps);
   // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.

@@ -51,7 +51,7 @@ export class SalvageSource extends BackupSource {
   /** The slots that the shard would have without any split of its own. */
   get #firstSlots(): Slots {
     const { api, shard } = this.context();
-    const { shards } = this.#survivor?.identity ?? api.roster.exact(shard);
+    const { shards } = this.#survivor?.identity ?? api.membership.exact(shard);
     return firstSlotsOf({ shard: shard.name, shards: shards ?? 1 });
   }
 

@@ -45,7 +45,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   return {
     name: shard.name,
     ...(jurisdiction && { jurisdiction }),
-    ...(api.roster.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
+    ...(api.membership.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
     unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),

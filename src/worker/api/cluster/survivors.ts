@@ -16,8 +16,10 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
   const { api, shard } = ctx;
   await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
-  const known = (api.roster.shards(shard) ?? shardsOf(shard)).find(({ name }) => firstSlotOf(name) === slot);
-  return known ?? splitOff(api.roster.exact(shard), { at: slot, regions: shard.regions });
+  const known = (api.membership.shards(shard) ?? shardsOf(shard)).find(
+    ({ name }) => firstSlotOf(name) === slot,
+  );
+  return known ?? splitOff(api.membership.exact(shard), { at: slot, regions: shard.regions });
 }
 
 const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>

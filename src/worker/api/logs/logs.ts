@@ -195,7 +195,7 @@ async function listed(
   limit: number,
   options: Freshness,
 ): Promise<Listed> {
-  const shards = ctx.api.roster.shards(ctx.shard)?.length ?? 1;
+  const shards = ctx.api.membership.shards(ctx.shard)?.length ?? 1;
   const share = Math.min(limit, Math.ceil((1.5 * limit) / shards) + 10);
   const lists = await inEachShard(ctx, (shard) => listedIn(shard, query, share, options));
   const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();

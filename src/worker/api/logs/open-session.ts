@@ -51,7 +51,7 @@ async function holderOf(ctx: RequestContext, log: string | null): Promise<Holder
   }
   const query = { kind: "describe", name: log } as const;
   const found = await ask(ctx, query, notOlderThan(0));
-  if (found.result.kind !== "log-not-found" || !ctx.api.roster.hasSeveral(found.shard)) return found;
+  if (found.result.kind !== "log-not-found" || !ctx.api.membership.hasSeveral(found.shard)) return found;
   // A node that lags may not know an alias. A client that was told `moved` would then come back to the same shard.
   return ask(ctx, query, newest);
 }
