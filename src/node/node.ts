@@ -264,7 +264,7 @@ function serveIn(
 ): () => void {
   const { splits } = member;
   const answer = (given: Answer): void =>
-    give(splits.all.length === 0 ? given : { cuts: splits.cuts, ...given });
+    give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
   if (!splits.hasMoved(request, splits.committedTo))
     return member.request(request, timeoutMs, mayHandOn, answer);
   answer({ kind: "failure", reason: "moved", leader: null });
@@ -304,10 +304,10 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
   if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
-  const { cuts } = member.splits;
+  const { splitPoints } = member.splits;
   const split = member.splitter.status;
   const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
-  return { ...status, cuts, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
+  return { ...status, splitPoints, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
 }
 
 /** Only a leader knows the state of its peers. */

@@ -236,9 +236,9 @@ export class NodeCalls {
       if (answer.kind !== "failure" && !isLocal(request))
         this.silent.served(node, now(), now() - sentAt, hedgeMs);
       if (members !== null) this.membership.learn(shard, members);
-      const { cuts }: Answer = answer;
-      if (shards !== undefined || cuts !== undefined || answer.kind !== "failure")
-        this.membership.learnShards(shard, shards ?? 1, cuts);
+      const { splitPoints }: Answer = answer;
+      if (shards !== undefined || splitPoints !== undefined || answer.kind !== "failure")
+        this.membership.learnShards(shard, shards ?? 1, splitPoints);
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;

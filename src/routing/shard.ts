@@ -1,5 +1,5 @@
 import { clusterNameOf, SLOTS, shardCounts, shardNameAt } from "../core/log/slot.ts";
-import type { Cut } from "../core/log/splits.ts";
+import type { SplitPoint } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import { clusterNameFrom } from "../protocol/http/scope.ts";
@@ -40,7 +40,7 @@ export function shardsOf({ name, regions, shards: wanted }: Shard, shards = want
 }
 
 /** The shard that a split has made in a cluster. */
-export function splitOff({ name, shards }: Shard, { at, regions }: Cut): Shard {
+export function splitOff({ name, shards }: Shard, { at, regions }: SplitPoint): Shard {
   return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 

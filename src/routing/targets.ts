@@ -1,5 +1,5 @@
 import { clusterNameOf, firstSlotOf, shardNameAt } from "../core/log/slot.ts";
-import type { Cut } from "../core/log/splits.ts";
+import type { SplitPoint } from "../core/log/splits.ts";
 import type { Members } from "../core/raft/configuration.ts";
 import { type Index, toIndex } from "../core/raft/types.ts";
 import type { Answer, Failure, NodeAddress } from "../protocol/transport/requests.ts";
@@ -133,13 +133,13 @@ export class MembershipCache {
   }
 
   /** A node reported how many shards its cluster had at the bootstrap, and the splits that it knows. */
-  learnShards(shard: Shard, count: number, cuts: readonly Cut[] = []): void {
-    if (cuts.length === 0 && this.#shards.has(shard.name)) return;
+  learnShards(shard: Shard, count: number, splitPoints: readonly SplitPoint[] = []): void {
+    if (splitPoints.length === 0 && this.#shards.has(shard.name)) return;
     const first = clusterNameOf(shard.name);
     const known = this.#shards.get(first);
-    const news = cuts.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
+    const news = splitPoints.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
     if (known !== undefined && news.length === 0) return;
-    const added = news.map((cut) => splitOff({ ...shard, shards: count }, cut));
+    const added = news.map((point) => splitOff({ ...shard, shards: count }, point));
     const shards = [...(known ?? shardsOf(shard, count)), ...added];
     shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
     for (const { name } of shards) this.#shards.set(name, shards);

@@ -121,7 +121,7 @@ test("a record from just before the split wakes, although the old leader dies be
   await report();
   await append(high);
   nodes.beginSplit();
-  nodes.fleet.until(() => nodes.fleet.node("main/2").status()?.cuts?.length === 1);
+  nodes.fleet.until(() => nodes.fleet.node("main/2").status()?.splitPoints?.length === 1);
   nodes.down.add("main/1");
   nodes.fleet.until(() => nodes.stepAt("main/2") === "clearing");
   await expectWake(high);

@@ -6,7 +6,6 @@ import type { Fleet } from "./fleet.ts";
 import {
   asking,
   batch,
-  cuts,
   damageAt,
   described,
   doing,
@@ -19,6 +18,7 @@ import {
   options,
   otherLow,
   split,
+  splitPoints,
   splitWithout,
   stepOf,
 } from "./splitting.ts";
@@ -136,7 +136,7 @@ describe("if a member is replaced during the copy", () => {
 
   test("a leader that no new node copies cancels the split", () => {
     const fleet = copying(4);
-    expect([stepOf(fleet, "main/4"), fleet.node("main/4").status()?.cuts]).toEqual([undefined, []]);
+    expect([stepOf(fleet, "main/4"), fleet.node("main/4").status()?.splitPoints]).toEqual([undefined, []]);
   });
 });
 
@@ -177,7 +177,7 @@ describe("a node that has a step damaged or hidden", () => {
     fleet.restart("main/1");
     expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "not-leader" });
     fleet.until(() => fleet.node("main/2").status()?.role === "leader");
-    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", splitPoints });
     expect(fleet.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
@@ -209,6 +209,6 @@ describe("a node that has a step damaged or hidden", () => {
     fleet.damage("main/1", hidden);
     grow(fleet, "main/1", [4], "main/2");
     expect(damageAt(fleet, "main/1")).toBeDefined();
-    expect(fleet.node("main/4").status()).toMatchObject({ cuts });
+    expect(fleet.node("main/4").status()).toMatchObject({ splitPoints });
   });
 });

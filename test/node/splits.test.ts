@@ -11,7 +11,6 @@ import { MemoryBucket } from "./memory-bucket.ts";
 import {
   asking,
   batch,
-  cuts,
   described,
   doing,
   filled,
@@ -24,6 +23,7 @@ import {
   otherHigh,
   otherLow,
   split,
+  splitPoints,
   splitWithout,
   stepOf,
 } from "./splitting.ts";
@@ -35,7 +35,7 @@ describe("a split", () => {
     split(fleet);
     for (const node of newNodes)
       expect(fleet.node(node).status()).toMatchObject({ asleep: true, leader: 1, currentTerm: 2 });
-    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", cuts });
+    expect(fleet.ask("main/2", batch(high, 3))).toMatchObject({ reason: "moved", splitPoints });
     expect(fleet.ask("main~8/1", batch(high, 2))).toMatchObject({ outcome: { duplicate: true, start: 2 } });
     expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3, term: 2 } });
     expect(fleet.ask("main~8/1", batch(low, 3))).toMatchObject({ reason: "moved" });
@@ -89,7 +89,7 @@ describe("a split", () => {
     split(fleet);
     fleet.passes = () => false;
     const restarted = new Node(fleet.host("main/2"), options);
-    expect(restarted.status()).toMatchObject({ commitIndex: 0, cuts });
+    expect(restarted.status()).toMatchObject({ commitIndex: 0, splitPoints });
   });
 
   test("ends a read that waits at the tail of a moved log", () => {
@@ -98,7 +98,7 @@ describe("a split", () => {
     const answers = answersOf(fleet.node("main/2"), asking({ kind: "page", name: high, ...page }), 60_000);
     splitWithout(fleet, newNodes);
     fleet.pass(200);
-    expect(answers).toMatchObject([{ reason: "moved", cuts }]);
+    expect(answers).toMatchObject([{ reason: "moved", splitPoints }]);
   });
 
   test("keeps a fork with its source, and its name leads there", () => {
@@ -197,7 +197,7 @@ describe("a split", () => {
     const ask = host.ask.bind(host);
     host.ask = (...call) => host.after(0.8 * options.split.afterMs, () => ask(...call));
     split(fleet);
-    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+    expect(fleet.node("main/1").status()?.splitPoints).toEqual(splitPoints);
   });
 
   test("leaves an archived system log to the first shard, although its name has a slot of another one", () => {
@@ -238,11 +238,11 @@ describe("a shard by itself", () => {
     load(fleet, [low, high], 800);
     fleet.pass(1_000);
     load(fleet, [low, high], 800);
-    expect(fleet.node("main/1").status()?.cuts).toBeUndefined();
+    expect(fleet.node("main/1").status()?.splitPoints).toBeUndefined();
     load(fleet, [low, high], 2_000);
-    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+    expect(fleet.node("main/1").status()?.splitPoints).toEqual(splitPoints);
     load(fleet, [low], 6_000);
-    expect(fleet.node("main/1").status()).toMatchObject({ cuts, overload: { reason: "shards-max" } });
+    expect(fleet.node("main/1").status()).toMatchObject({ splitPoints, overload: { reason: "shards-max" } });
   });
 
   test("does not split for one busy log with its forks, and says so", () => {
@@ -250,7 +250,7 @@ describe("a shard by itself", () => {
     fleet.ask("main/1", doing(forkOf(otherHigh, low)));
     load(fleet, [low, otherHigh], 4_000);
     expect(fleet.node("main/1").status()).toMatchObject({
-      cuts: [],
+      splitPoints: [],
       overload: { mark: "load", reason: "uneven" },
     });
   });
@@ -260,13 +260,13 @@ describe("a shard by itself", () => {
     const fleet = filled({ ...growing, split, storageBytesMax: 4_000_000, appendBytesMax: 100_000 });
     load(fleet, [low], 6_000, 7_000);
     expect(fleet.node("main/1").status()).toMatchObject({
-      cuts: [],
+      splitPoints: [],
       overload: { mark: "storage", reason: "uneven" },
     });
     fleet.ask("main/1", doing({ kind: "trim", name: low, before: 170 }));
     load(fleet, [high], 2_600, 7_000);
     load(fleet, [high], 3_000);
-    expect(fleet.node("main/1").status()?.cuts).toEqual(cuts);
+    expect(fleet.node("main/1").status()?.splitPoints).toEqual(splitPoints);
   });
 
   test("waits twice as long after each further split that was cancelled, because each copy is billed", () => {

@@ -14,7 +14,7 @@ const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
 export const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
 export const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);
 export const newNodes = ["main~8/1", "main~8/2", "main~8/3"];
-export const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
+export const splitPoints = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
 
 export const doing = (command: Command, slot?: number): Request => ({
   kind: "command",

@@ -472,7 +472,7 @@ describe("an alias", () => {
   ])("is counted once if the %s don't fit into one part", (_, aliases, logs) => {
     const node = new Shared();
     node.send(createCommand(ALIASES_LOG));
-    // Both kinds of names spread over the same range, so each has names on both sides of the cut.
+    // Both kinds of names spread over the same range, so each has names on both sides of the split point.
     const names = (count: number, end: string) =>
       Array.from(
         { length: count },

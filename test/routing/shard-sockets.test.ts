@@ -103,12 +103,12 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
 test("a long poll whose log moves waits for a bell in the new shard, and in no node", async () => {
   const { nodes } = api;
   const [ask, socket] = [nodes.ask.bind(nodes), nodes.socket.bind(nodes)];
-  const cuts = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
+  const splitPoints = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
   // Until the first bell is open, `main` seems to be the only shard.
   nodes.ask = async (node, request, options) => {
     const isSplit = nodes.sockets.length > 0;
     const { answer } = await ask(isSplit ? node : { ...node, shard: "main~8" }, request, options);
-    return { answer: isSplit ? { ...answer, cuts } : answer, members: null };
+    return { answer: isSplit ? { ...answer, splitPoints } : answer, members: null };
   };
   nodes.socket = async (node, opening) => {
     const response = await socket(node, opening);

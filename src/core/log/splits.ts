@@ -15,7 +15,7 @@ import type { Document } from "./view.ts";
 export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
 
 /** What a Worker must know of a split, to find the new shard. */
-export interface Cut {
+export interface SplitPoint {
   /** The first slot of the new shard. */
   readonly at: number;
   /** The regions of its nodes 1, 2 … */
@@ -23,7 +23,7 @@ export interface Cut {
 }
 
 /** A split, as far as a node's log has its steps, committed or not. */
-export interface Split extends Cut {
+export interface Split extends SplitPoint {
   /** The old shard's voters at the time of the plan. Node 1 of the new shard copies the first one, and so on. */
   readonly voters: readonly NodeId[];
   /** The first leader of the new shard. Null before the step `split`. */

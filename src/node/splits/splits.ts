@@ -1,6 +1,6 @@
 import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../core/log/slot.ts";
-import { type Cut, isStep, NEVER, type Split, splitsIn } from "../../core/log/splits.ts";
+import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../../core/log/splits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
@@ -69,7 +69,7 @@ export class Splits {
   }
 
   /** What Workers learn of the splits. Only committed steps count. */
-  get cuts(): readonly Cut[] {
+  get splitPoints(): readonly SplitPoint[] {
     const { committedTo } = this;
     return this.all.flatMap(({ at, regions, steps }) => (steps.split <= committedTo ? { at, regions } : []));
   }

@@ -1,7 +1,7 @@
 import type { Limits, Quota, StoredAppSnapshot, Usage } from "../../core/log/documents.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import type { Slots } from "../../core/log/slot.ts";
-import type { Cut } from "../../core/log/splits.ts";
+import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
 import type { Document } from "../../core/log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
@@ -265,7 +265,7 @@ export interface UsageQuery {
 /** What any answer can carry. It stays with the answer when a follower passes that on. */
 interface Mapped {
   /** The committed splits that the node knew when it answered. Absent: none. */
-  readonly cuts?: readonly Cut[];
+  readonly splitPoints?: readonly SplitPoint[];
   /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
   readonly voters?: Origin["members"];
   /** Only for a command with an `id`: the leader, and the window that the caller's next commands can name. */

@@ -1,4 +1,4 @@
-import type { Cut } from "../../core/log/splits.ts";
+import type { SplitPoint } from "../../core/log/splits.ts";
 import type { VolumePart } from "../../core/log/types.ts";
 import type { Entry, Index, Term } from "../../core/raft/types.ts";
 
@@ -23,7 +23,7 @@ export interface Salvaged {
   readonly isPartial: boolean;
   /** The splits in the node's log, at any step. Null: a step is damaged. */
   readonly splits:
-    | readonly (Pick<Cut, "at" | "regions"> & Readonly<Record<"isSplit" | "isReleased", boolean>>)[]
+    | readonly (Pick<SplitPoint, "at" | "regions"> & Readonly<Record<"isSplit" | "isReleased", boolean>>)[]
     | null;
 }
 

@@ -1,4 +1,4 @@
-import type { Cut } from "../../core/log/splits.ts";
+import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Configuration, Identity, Part, Phase } from "../../core/raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";
 
@@ -33,7 +33,7 @@ export interface Status {
   readonly asleep: boolean;
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
-  readonly cuts?: readonly Cut[];
+  readonly splitPoints?: readonly SplitPoint[];
   /** The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
   readonly plannedSlots?: readonly number[];
   /** A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's node will never be born. */
@@ -49,7 +49,7 @@ export interface Status {
 }
 
 /** A split that is under way. */
-export interface SplitStatus extends Pick<Cut, "at" | "regions"> {
+export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   /**
    * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `founding`: the logs have moved, and not all new
    * nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.

@@ -117,9 +117,9 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 349,
   },
   {
-    name: "split: answers lack the cuts",
+    name: "split: answers lack the split points",
     file: "src/node/node.ts",
-    original: "{ cuts: splits.cuts, ...given }",
+    original: "{ splitPoints: splits.splitPoints, ...given }",
     fault: "given",
     seed: 2,
   },

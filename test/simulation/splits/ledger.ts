@@ -90,8 +90,10 @@ export class Ledger {
 
   slots(index = this.last): Slots {
     const keys = [...(this.version(SHARDS_LOG, index)?.documents.keys() ?? [])];
-    const cuts = keys.filter((key) => key.endsWith(":split")).map((key) => Number(key.split(/[#:]/)[1]));
-    const own = cuts.filter((at) => at > this.from);
+    const splitPoints = keys
+      .filter((key) => key.endsWith(":split"))
+      .map((key) => Number(key.split(/[#:]/)[1]));
+    const own = splitPoints.filter((at) => at > this.from);
     return { from: this.from, until: Math.min(this.#first.until, ...own) };
   }
 

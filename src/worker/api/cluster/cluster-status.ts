@@ -24,8 +24,8 @@ function askMembers(
   timeoutMs: number,
   heard?: () => void,
 ): Promise<ShardStatus> {
-  return api.router.status(call, shard, timeoutMs, ({ identity, cuts }) => {
-    api.membership.learnShards(shard, identity.shards ?? 1, cuts);
+  return api.router.status(call, shard, timeoutMs, ({ identity, splitPoints }) => {
+    api.membership.learnShards(shard, identity.shards ?? 1, splitPoints);
     heard?.();
   });
 }

@@ -250,7 +250,8 @@ async function counted(
   const used = await Promise.all(
     once.map((one, nth) => {
       const next = once[nth + 1]?.there.shard;
-      const hasSplit = next?.isSplitOff && !one.cuts?.some((cut) => cut.at === firstSlotOf(next.name));
+      const hasSplit =
+        next?.isSplitOff && !one.splitPoints?.some((point) => point.at === firstSlotOf(next.name));
       return hasSplit ? usedIn(one.there, prefix, calls, fresh) : one;
     }),
   );
@@ -263,16 +264,16 @@ async function counted(
 async function usedIn(there: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";
-  let cuts: Answer["cuts"];
+  let splitPoints: Answer["splitPoints"];
   do {
     calls.left -= 1;
     const query: UsageQuery = { kind: "usage", prefix, after };
-    const answer: QueryAnswer<UsagePart> & Pick<Answer, "cuts"> = await askShard(there, query, fresh);
-    if (after === "") cuts = answer.cuts;
+    const answer: QueryAnswer<UsagePart> & Pick<Answer, "splitPoints"> = await askShard(there, query, fresh);
+    if (after === "") splitPoints = answer.splitPoints;
     logs += answer.result.logs;
     bytes += answer.result.bytes;
     after = answer.result.next;
     if (fresh.consistency !== "local") fresh = notOlderThan(answer.index);
   } while (after !== null && calls.left > 0);
-  return { there, cuts, logs, bytes, complete: after === null };
+  return { there, splitPoints, logs, bytes, complete: after === null };
 }

@@ -20,9 +20,9 @@ async function afterSplits(isBorn = true): Promise<Harness> {
     await api.nodes.prepare(node, { ...bootstrapIdentity(node.shard, node.id, regions), origin });
     if (isBorn || node.shard === "main~8") await api.nodes.start(node);
   }
-  const cuts = [0x8000, 0xc000].map((at) => ({ at, regions }));
-  report(api, "main", { cuts: cuts.slice(0, 1) });
-  report(api, "main~8", { cuts });
+  const splitPoints = [0x8000, 0xc000].map((at) => ({ at, regions }));
+  report(api, "main", { splitPoints: splitPoints.slice(0, 1) });
+  report(api, "main~8", { splitPoints });
   return api.sibling();
 }
 
