@@ -42,7 +42,7 @@ export class Node {
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
-  /** Set for a node of a shard that is split off, until it is born. */
+  /** Set for a node of a shard that is split off, until it is initialized. */
   #founding: Founding | null = null;
   #damaged: Damaged | null = null;
   /** See `JoinRequest`. */
@@ -119,7 +119,7 @@ export class Node {
     return true;
   }
 
-  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be born (`Founding`). */
+  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be initialized (`Founding`). */
   start(): boolean {
     if (this.#boot === null || this.#founding !== null || this.#damaged !== null) return false;
     if (this.#member !== null) return true;
@@ -132,7 +132,7 @@ export class Node {
 
   /**
    * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
-   * starts now, because the messages show that its shard has started. At a node of a new shard they wait for its birth.
+   * starts now, because the messages show that its shard has started. At a node of a new shard they wait until it is initialized.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
@@ -189,13 +189,13 @@ export class Node {
     return { kind: "joined", isJoined: this.prepare(identity) && this.start() };
   }
 
-  /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not born again. */
+  /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not initialized again. */
   #found(request: FoundRequest, waitMs: number, answer: (answer: FoundAnswer) => void): void {
     const report = (): void => {
-      const { state = "born", upTo = 0 } = this.#founding ?? {};
+      const { state = "initialized", upTo = 0 } = this.#founding ?? {};
       const member = this.#member;
-      const born = member && { members: membersOf(committedConfiguration(member.raft.state)) };
-      answer({ kind: "found", state, upTo, ...born });
+      const known = member && { members: membersOf(committedConfiguration(member.raft.state)) };
+      answer({ kind: "found", state, upTo, ...known });
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();

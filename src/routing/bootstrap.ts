@@ -23,7 +23,7 @@ export async function bootstrap(nodes: Nodes, shard: Shard, timeoutMs: number): 
 }
 
 async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
-  // A shard that was split off is only ever born. Empty nodes under its name would serve its slots without its logs.
+  // A shard that was split off is initialized only by its split. Empty nodes under its name would serve its slots without its logs.
   if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
   const shards = await setUp(nodes, shard, timeoutMs);
   // A later shard is set up alone if an earlier bootstrap did not come to it.

@@ -181,7 +181,7 @@ export class NodeCalls {
       this.#learnFrom(shard, status);
     };
     const { members } = this.membership.present(shard);
-    // The known nodes may be lost or unborn, or may have missed their removal. Then only another one has the records.
+    // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has the records.
     const others: Others = async (ask, asked, found) => {
       await orElse(timeoutMs / 2, asked, null);
       if (isLed(found)) return;

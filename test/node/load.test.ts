@@ -5,7 +5,7 @@ import type { Answer, FailureReason, Request } from "../../src/protocol/transpor
 import { between } from "../core/raft/harness/messages.ts";
 import { answersOf } from "./fake-host.ts";
 import { append, create, Leader, page } from "./leader.ts";
-import { doing, filled, isBorn, options, split } from "./splitting.ts";
+import { doing, filled, isInitialized, options, split } from "./splitting.ts";
 
 const nothing = { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 };
 const load = (leader: Leader) => leader.node.status()?.load;
@@ -185,5 +185,5 @@ it("a leader that has no room for readers still gives a new shard its rows", () 
   const answers = [1, 2, 3].map(() => answersOf(fleet.node("main/1"), waiting, 600_000));
   expect(answers.at(-1)).toMatchObject(refused("too-many-readers"));
   split(fleet);
-  expect(isBorn(fleet, "main~8/1")).toBe(true);
+  expect(isInitialized(fleet, "main~8/1")).toBe(true);
 });

@@ -250,7 +250,7 @@ describe("a split", () => {
   });
 
   it.each([1, 2])(
-    "ends although new node %i loses its storage before its birth, and nobody uses the new shard",
+    "ends although new node %i loses its storage before it is initialized, and nobody uses the new shard",
     (id) => {
       const fleet = filled();
       splitWithout(fleet, [`main~8/${id}`]);

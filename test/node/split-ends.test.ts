@@ -2,7 +2,17 @@ import { describe, expect, test } from "vitest";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
-import { batch, filled, high, isBorn, low, newNodes, options, splitWithout, stepOf } from "./splitting.ts";
+import {
+  batch,
+  filled,
+  high,
+  isInitialized,
+  low,
+  newNodes,
+  options,
+  splitWithout,
+  stepOf,
+} from "./splitting.ts";
 
 const cancel: Request = { kind: "split", cancel: 0x8000 };
 
@@ -33,14 +43,14 @@ test("a split is not cancelled once the logs have moved, even if all new nodes l
   expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { kind: "appended" } });
 });
 
-test("a new shard needs nothing of the old one after its birth: it clears, and splits again", () => {
+test("a new shard needs nothing of the old one after its initialization: it clears, and splits again", () => {
   const fleet = filled();
   fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => newNodes.every((node) => isBorn(fleet, node)));
+  fleet.until(() => newNodes.every((node) => isInitialized(fleet, node)));
   cutOff(fleet, "main/1", "main/2", "main/3");
   fleet.until(() => stepOf(fleet, "main~8/1") === undefined);
   expect(fleet.ask("main~8/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0xc000 });
-  fleet.until(() => isBorn(fleet, "main~c/1"));
+  fleet.until(() => isInitialized(fleet, "main~c/1"));
 });
 
 describe("no member denies a split that has happened, because a salvage may have only that member", () => {
@@ -50,7 +60,7 @@ describe("no member denies a split that has happened, because a salvage may have
   function without(fleet: Fleet, member: string): readonly boolean[] {
     cutOff(fleet, member);
     fleet.pass(4_000);
-    return [isBorn(fleet, "main~8/1"), stepOf(fleet, member) !== undefined];
+    return [isInitialized(fleet, "main~8/1"), stepOf(fleet, member) !== undefined];
   }
 
   test("if the old leader has answered only a heartbeat of the next one", () => {

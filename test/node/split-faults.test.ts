@@ -12,7 +12,7 @@ import {
   filled,
   grow,
   high,
-  isBorn,
+  isInitialized,
   low,
   newNodes,
   options,
@@ -27,7 +27,7 @@ import { appendTo } from "./storage/fixture.ts";
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
 describe("a new node", () => {
-  test("that has lost its storage is not born again by a late call, because it may have voted", () => {
+  test("that has lost its storage is not initialized again by a late call, because it may have voted", () => {
     const fleet = filled();
     const host = fleet.host("main/1");
     const [ask, calls] = [host.ask.bind(host), new Map<number, Request>()];
@@ -40,10 +40,10 @@ describe("a new node", () => {
     fleet.wipe("main~8/2");
     expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
     fleet.pass(1_000);
-    expect(isBorn(fleet, "main~8/2")).toBe(false);
+    expect(isInitialized(fleet, "main~8/2")).toBe(false);
   });
 
-  test("holds no more bytes until its birth than a member would, and leaves room for other tenants", () => {
+  test("holds no more bytes until its initialization than a member would, and leaves room for other tenants", () => {
     const fleet = filled();
     splitWithout(fleet, newNodes);
     const send = (tenant: string, bytes: number) =>
@@ -110,7 +110,7 @@ test("a follower whose plan is hidden by a wrong column makes no new node give u
     host.ask = (to, request, ms, done) =>
       to.id === 2 || host.now() >= until ? ask(to, request, ms, done) : done(null);
   }
-  fleet.until(() => newNodes.every((node) => isBorn(fleet, node)));
+  fleet.until(() => newNodes.every((node) => isInitialized(fleet, node)));
   expect(fleet.ask("main~8/1", described(high))).toMatchObject({ result: { tail: 3 } });
 });
 

@@ -30,7 +30,7 @@ import {
 import { appendTo } from "./storage/fixture.ts";
 
 describe("a split", () => {
-  test("moves the upper half to a shard that is born asleep, and needs no election", () => {
+  test("moves the upper half to a shard that is initialized asleep, and needs no election", () => {
     const fleet = filled();
     split(fleet);
     for (const node of newNodes)
@@ -152,7 +152,7 @@ describe("a split", () => {
       });
   });
 
-  test("keeps the rows for a node that is cut off, until that node is born", () => {
+  test("keeps the rows for a node that is cut off, until that node is initialized", () => {
     const fleet = filled();
     splitWithout(fleet, ["main~8/3"]);
     for (let seq = 3; seq < 12; seq += 1) fleet.ask("main/1", batch(low, seq));

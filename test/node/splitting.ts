@@ -43,7 +43,8 @@ export function filled(own = options): Fleet {
 }
 
 export const stepOf = (fleet: Fleet, node = "main/1") => fleet.node(node).status()?.split?.step;
-export const isBorn = (fleet: Fleet, node: string): boolean => fleet.node(node).status()?.phase === "started";
+export const isInitialized = (fleet: Fleet, node: string): boolean =>
+  fleet.node(node).status()?.phase === "started";
 
 export function split(fleet: Fleet): void {
   expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });

@@ -119,7 +119,7 @@ export interface Identity {
   readonly configurationIndex: Index;
 }
 
-/** The plan from which a node of a new shard is born (decision 25). */
+/** The plan from which a node of a new shard is initialized (decision 25). */
 export interface Origin {
   /** The name of the old shard. */
   readonly shard: string;

@@ -21,23 +21,23 @@ const retryPause = 1 / 10;
 /** How many indexes a node that has given up removes in one step. */
 const removedMax = 2_000;
 
-/** A call that waits until the node has the rows up to `index`, or is born, or has given up. */
+/** A call that waits until the node has the rows up to `index`, or is initialized, or has given up. */
 interface Wait {
   readonly index: number;
   readonly end: () => void;
 }
 
 /**
- * A node of a new shard, before its birth (decision 25). It pulls the old shard's committed rows up to the step `split`. Then it
- * is born asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
- * votes and answers nothing before. Late, lost or doubled calls can delay the birth, but don't change what is born.
+ * A node of a new shard, before it is initialized (decision 25). It pulls the old shard's committed rows up to the step `split`. Then it
+ * is initialized asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
+ * votes and answers nothing before. Late, lost or doubled calls can delay the initialization, but don't change its result.
  */
 export class Founding {
   readonly #host: Host;
   readonly #options: NodeOptions;
   readonly #identity: Identity;
   readonly #origin: Origin;
-  readonly #onBirth: () => void;
+  readonly #onInitialized: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
   /** The members of the old shard, in the order in which they are asked. The first is the one that this node copies. */
@@ -49,16 +49,16 @@ export class Founding {
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
-  /** `given-up` is a durable promise never to be born. */
+  /** `given-up` is a durable promise never to be initialized. */
   state: Exclude<FoundAnswer["state"], "absent">;
 
-  /** `onBirth` is called once the node's storage is that of a started node. */
-  constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onBirth: () => void) {
+  /** `onInitialized` is called once the node's storage is that of a started node. */
+  constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onInitialized: () => void) {
     this.#host = host;
     this.#options = options;
     this.#identity = boot.identity;
     this.#origin = origin;
-    this.#onBirth = onBirth;
+    this.#onInitialized = onInitialized;
     this.#load = new Load(options);
     this.#sources = origin.members;
     this.upTo = boot.snapshot.index;
@@ -72,7 +72,7 @@ export class Founding {
     else this.wait(timeoutMs, done, index);
   }
 
-  /** Calls `done` once: at the birth, after `timeoutMs`, or as soon as the node can't be born. Meanwhile the node pulls. */
+  /** Calls `done` once: at the initialization, after `timeoutMs`, or as soon as the node can't be initialized. Meanwhile the node pulls. */
   wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
     if (this.state !== "pulling") {
       done();
@@ -162,16 +162,16 @@ export class Founding {
     }
     this.upTo = page.upTo;
     if (page.leader === null) this.#host.storage.write(snapshotTo(page.upTo, page.entries));
-    else this.#beBorn(page, page.leader);
+    else this.#initialize(page, page.leader);
     this.#endWaits();
     return answer?.kind === "result" && (page.upTo < answer.index || this.#waits.size > 0);
   }
 
   /**
-   * Every node of the shard is born with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
+   * Every node of the shard is initialized with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
    * the log of any sleeping shard ends with an entry of its leader.
    */
-  #beBorn({ entries, upTo }: Pulled, leader: NodeId): void {
+  #initialize({ entries, upTo }: Pulled, leader: NodeId): void {
     const { storage } = this.#host;
     const lastTerm = entries.at(-1)?.term ?? 0;
     const [index, term] = [toIndex(upTo + 1), lastTerm + 1];
@@ -185,8 +185,8 @@ export class Founding {
       storage.start();
     });
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
-    this.state = "born";
-    this.#onBirth();
+    this.state = "initialized";
+    this.#onInitialized();
   }
 
   #giveUp(): void {
@@ -213,7 +213,7 @@ export class Founding {
   }
 }
 
-/** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the birth. */
+/** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the initialization. */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
   const snapshot = { mark: { index, term, readableIndex: index }, rows };
   return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };

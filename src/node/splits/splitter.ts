@@ -52,7 +52,7 @@ export class Splitter {
   /** The term, the split and the step that the fields below are for. */
   #task = "";
   #contacts: readonly Contact[] = [];
-  /** The members that the new shard has added since its birth, as far as answers have named them. */
+  /** The members that the new shard has added since its initialization, as far as answers have named them. */
   #added: Contact[] = [];
   #beganAt = 0;
   /** The last name that the clearing has looked at, and the entry that its next step waits for. */
@@ -126,7 +126,7 @@ export class Splitter {
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#parts;
     const { role, sleepMark, commitIndex } = raft.state;
-    // A shard that was born asleep has logs to clear. Its alarm wakes it for that.
+    // A shard that was initialized asleep has logs to clear. Its alarm wakes it for that.
     if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
     if (sleepMark !== null) return;
@@ -190,10 +190,10 @@ export class Splitter {
     return this.#parts.now() - readyAt < this.#options.electionTimeoutMs;
   }
 
-  /** Whether a node needs no more rows: it is born, or its shard has replaced it. */
+  /** Whether a node needs no more rows: it is initialized, or its shard has replaced it. */
   #isFounded({ id, answer }: Contact): boolean {
     const isReplaced = this.#members.some((members) => !members.includes(id));
-    return isReplaced || answer?.state === "born";
+    return isReplaced || answer?.state === "initialized";
   }
 
   /** The members of the new shard: one list for each node whose last answer has named them. */
@@ -227,10 +227,10 @@ export class Splitter {
         contact.isCalling = false;
         contact.answer = answer?.kind === "found" ? answer : null;
         if (
-          contact.answer?.state === "born" &&
+          contact.answer?.state === "initialized" &&
           this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
         )
-          // The new shard must replace a node that will never be born. If that is its first leader, nothing else wakes it.
+          // The new shard must replace a node that will never be initialized. If that is its first leader, nothing else wakes it.
           host.ask({ shard, id, region }, { kind: "read-index" }, this.#options.electionTimeoutMs, () => {});
         const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
         if (upTo >= request.index) contact.readyAt = calledAt;

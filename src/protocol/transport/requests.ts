@@ -319,11 +319,11 @@ export type SplitRefusal =
 /** How far a node of a new shard is. */
 export interface FoundAnswer {
   readonly kind: "found";
-  /** `given-up`: it will never be born, because its split is over. `absent`: it has lost its storage. */
-  readonly state: "pulling" | "born" | "given-up" | "absent";
+  /** `given-up`: it will never be initialized, because its split is over. `absent`: it has lost its storage. */
+  readonly state: "pulling" | "initialized" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;
-  /** Once it is born: the members of its committed configuration. */
+  /** Once it is initialized: the members of its committed configuration. */
   readonly members?: readonly NodeId[];
 }
 
@@ -479,7 +479,7 @@ export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
   readonly kind: "pulled";
   /** The first leader of the new shard, if the last row is the step `split`; else null. */
   readonly leader: NodeId | null;
-  /** The split is cancelled or released. Or the node begins too late to be born. */
+  /** The split is cancelled or released. Or the node begins too late to be initialized. */
   readonly isOver: boolean;
 }
 

@@ -36,7 +36,7 @@ export interface Status {
   readonly splitPoints?: readonly SplitPoint[];
   /** The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
   readonly plannedSlots?: readonly number[];
-  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's node will never be born. */
+  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's node will never be initialized. */
   readonly isRemoved?: true;
   /** What the node has found wrong with its storage. It takes no part any more. */
   readonly damage?: string;

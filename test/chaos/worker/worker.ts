@@ -58,7 +58,7 @@ function placed(request: Request, env: Env & { readonly DISTANT?: string }): Req
 
 /**
  * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
- * `place=N` for node N, and `shard`. They also reach a node that is not born yet, or is cut off.
+ * `place=N` for node N, and `shard`. They also reach a node that is not initialized yet, or is cut off.
  *
  * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database. Place 0 is the object that delivers.
  * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.

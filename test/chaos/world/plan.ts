@@ -125,7 +125,7 @@ export type FaultKind =
   | "damage a row"
   /** For a while, calls to the archive fail. */
   | "lose the archive"
-  /** The nodes of the shard that is being split off crash, born or not. */
+  /** The nodes of the shard that is being split off crash, initialized or not. */
   | "crash new nodes"
   /** The database of one of them is deleted. */
   | "erase a new node"

@@ -185,7 +185,7 @@ describe("the health of a cluster with several shards", () => {
 describe("the health of a shard that splits, or needs to", () => {
   const splitting = (step: ShardSplit["step"], stepMs: number): ClusterStatus =>
     status(three, { shard: "0", split: { into: "8", step, stepMs, waitsFor: [{ id: 3, region: "oc" }] } });
-  const unborn = { state: "prepared" } as const;
+  const uninitialized = { state: "prepared" } as const;
 
   test.each([
     ["well", /^All is well/, splitting("copying", 600_000)],
@@ -210,8 +210,16 @@ describe("the health of a shard that splits, or needs to", () => {
       /storage is used, and it is too small to split/,
       status(three, { overload: { mark: "storage", reason: "shards-max" } }),
     ],
-    ["warning", /node 3 \(region-3\) has not started/, status([member(1), member(2), member(3, unborn)])],
-    ["down", /no leader now: node 1 .* has not started yet/, status([member(1, unborn)], { leader: null })],
+    [
+      "warning",
+      /node 3 \(region-3\) has not started/,
+      status([member(1), member(2), member(3, uninitialized)]),
+    ],
+    [
+      "down",
+      /no leader now: node 1 .* has not started yet/,
+      status([member(1, uninitialized)], { leader: null }),
+    ],
   ])("is %s: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
   });

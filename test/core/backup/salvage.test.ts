@@ -310,16 +310,16 @@ describe("a salvage of archived records", () => {
 });
 
 describe("a salvage during a split", () => {
-  const isBorn = (scene: Scene, id: number): boolean =>
+  const isInitialized = (scene: Scene, id: number): boolean =>
     scene.fleet.node(`main~8/${id}`).status()?.phase === "started";
   const withNews = { ...all, [high]: ["h0", "h1"] };
 
-  /** The new shard has acknowledged a record. Its node 3 is not born, so the old shard can't release the split. */
+  /** The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release the split. */
   async function unreleased(): Promise<Scene> {
     const scene = await lived();
     scene.beginSplit();
     scene.down.add("main~8/3");
-    scene.fleet.until(() => isBorn(scene, 1) && isBorn(scene, 2));
+    scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
     expect(scene.stepAt("main/1")).toBe("founding");
     return scene;
@@ -348,7 +348,7 @@ describe("a salvage during a split", () => {
     scene.fleet.ask("main/1", { kind: "split" });
     scene.fleet.until(() => scene.stepAt("main/1") === "founding");
     scene.down.add("main/3");
-    scene.fleet.until(() => isBorn(scene, 1) && isBorn(scene, 2));
+    scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
     scene.wipe("main", 1, 2);
     scene.down.clear();

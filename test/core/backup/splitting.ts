@@ -50,12 +50,12 @@ export class Splitting {
   split(shard = "main"): void {
     const answer = this.ask(`${shard}/1`, { kind: "split" });
     if (answer.kind !== "split") throw new Error(`${shard} did not split: ${JSON.stringify(answer)}`);
-    const born = shardNameAt("main", answer.at);
-    this.#giveArchive(born);
+    const added = shardNameAt("main", answer.at);
+    this.#giveArchive(added);
     this.until(() => this.fleet.node(`${shard}/1`).status()?.split === undefined);
-    // The new shard is born asleep.
-    this.ask(`${born}/1`, { kind: "read-index" });
-    this.until(() => this.fleet.node(`${born}/1`).status()?.split === undefined);
+    // The new shard is initialized asleep.
+    this.ask(`${added}/1`, { kind: "read-index" });
+    this.until(() => this.fleet.node(`${added}/1`).status()?.split === undefined);
   }
 
   #giveArchive(shard: string): void {

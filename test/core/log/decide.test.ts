@@ -152,9 +152,9 @@ describe("a producer", () => {
   });
 
   it("is unknown to a new life", () => {
-    const reborn = [...twice, remove, create];
-    expect(decideAfter(reborn, append({ producer: by(4, 0) })).kind).toBe("propose");
-    expect(decideAfter(reborn, append({ producer: by(4, 2) }))).toEqual(gap(0, 2));
+    const recreated = [...twice, remove, create];
+    expect(decideAfter(recreated, append({ producer: by(4, 0) })).kind).toBe("propose");
+    expect(decideAfter(recreated, append({ producer: by(4, 2) }))).toEqual(gap(0, 2));
   });
 });
 

@@ -6,7 +6,7 @@ import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";
 
 /** No client uses these numbers. */
-const [watched, reborn, filler] = [logName("forked", 100), logName("forked", 101), logName("forked", 102)];
+const [watched, recreated, filler] = [logName("forked", 100), logName("forked", 101), logName("forked", 102)];
 
 /** Longer than any run, ms. */
 const endlessMs = 1e9;
@@ -49,16 +49,16 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
   );
 
   network.cutOff(straggler.id);
-  commit(createCommand(reborn));
-  write(reborn, 1);
+  commit(createCommand(recreated));
+  write(recreated, 1);
   const firstPart = commits.last;
-  for (const name of [watched, reborn]) commit({ kind: "close", name, producer: null });
+  for (const name of [watched, recreated]) commit({ kind: "close", name, producer: null });
   compact();
   catchUp(firstPart);
 
   network.cutOff(straggler.id);
-  commit({ kind: "delete", name: reborn });
-  commit(createCommand(reborn));
+  commit({ kind: "delete", name: recreated });
+  commit(createCommand(recreated));
   compact();
   catchUp(commits.last);
   until(() => isAnswered);

@@ -40,10 +40,10 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 215,
   },
   {
-    name: "split: the rows are released once most new nodes are born",
+    name: "split: the rows are released once most new nodes are initialized",
     file: splitter,
     original: "contacts.every((contact) => this.#isFounded(contact))",
-    fault: 'contacts.filter(({ answer }) => answer?.state === "born").length > contacts.length / 2',
+    fault: 'contacts.filter(({ answer }) => answer?.state === "initialized").length > contacts.length / 2',
     seed: 2,
   },
   {
@@ -61,7 +61,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 134,
   },
   {
-    name: "split: a message of its shard starts an unborn node",
+    name: "split: a message of its shard starts an uninitialized node",
     file: "src/node/node.ts",
     original: "this.#boot === null || this.#founding !== null",
     fault: "this.#boot === null",

@@ -30,8 +30,8 @@ export interface Version {
 export class Ledger {
   readonly shard: string;
   readonly parent: Ledger | null;
-  /** The no-op with which the shard was born; 0 for a shard of the bootstrap. */
-  readonly bornAt: number;
+  /** The no-op with which the shard was initialized; 0 for a shard of the bootstrap. */
+  readonly initializedAt: number;
   /** The shard's own entries, by index. */
   readonly entries = new Map<number, Entry>();
   last: number;
@@ -44,8 +44,8 @@ export class Ledger {
   constructor(shard: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
     this.shard = shard;
     this.parent = parent;
-    this.bornAt = parent === null ? 0 : parent.last + 1;
-    this.last = this.bornAt;
+    this.initializedAt = parent === null ? 0 : parent.last + 1;
+    this.last = this.initializedAt;
     this.#first = slots;
     this.#firstConfiguration = configuration;
     this.#versions = new Map(parent === null ? [] : parent.#versions);

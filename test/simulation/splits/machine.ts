@@ -103,7 +103,7 @@ export class Machine implements Host {
     return this.status?.phase === "started" && this.status.damage === undefined;
   }
 
-  /** Whether it is a node of a new shard, and has promised never to be born. */
+  /** Whether it is a node of a new shard, and has promised never to be initialized. */
   get hasGivenUp(): boolean {
     return this.status?.phase === "prepared" && this.status.isRemoved === true;
   }
@@ -351,7 +351,7 @@ export class Machine implements Host {
 
   #letOut(messages: readonly Message[], effect: () => void): void {
     if (messages.some(({ type }) => type !== "Faulty"))
-      this.#checks.push(() => require(this.isStarted, "unborn", () => `${this.name} sends a message`));
+      this.#checks.push(() => require(this.isStarted, "uninitialized", () => `${this.name} sends a message`));
     this.#leave(effect);
   }
 

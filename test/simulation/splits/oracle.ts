@@ -22,8 +22,8 @@ export class Oracle {
   readonly #world: SplitWorld;
   readonly #machineOf: (shard: string, id: NodeId) => Machine;
   readonly #ledgers = new Map<string, Ledger>();
-  /** The nodes that have said that they are born, and those that have said that they never will be. */
-  readonly #born = new Set<string>();
+  /** The nodes that have said that they are initialized, and those that have said that they never will be. */
+  readonly #initialized = new Set<string>();
   readonly #givenUp = new Set<string>();
   /** Where the log of each node ends. */
   readonly #lastIndexes = new Map<string, number>();
@@ -60,7 +60,7 @@ export class Oracle {
     const { last = 0 } = this.#ledgers.get(machine.shard) ?? {};
     return (answer, readable) => {
       if (answer.kind === "failure" || answer.kind === "found" || answer.kind === "joined") return;
-      require(machine.isStarted, "unborn", () => `${machine.name} gives an answer`);
+      require(machine.isStarted, "uninitialized", () => `${machine.name} gives an answer`);
       const ledger = this.#ledgerOf(machine);
       checkAnswer(machine.name, request, answer, readable, ledger);
       if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
@@ -69,10 +69,10 @@ export class Oracle {
     };
   }
 
-  /** An answer leaves a machine. From now on its node must keep what it says of its birth. */
+  /** An answer leaves a machine. From now on its node must keep what it says of its initialization. */
   left({ name }: Machine, answer: Answer): void {
     if (answer.kind !== "found") return;
-    if (answer.state === "born") this.#born.add(name);
+    if (answer.state === "initialized") this.#initialized.add(name);
     if (answer.state === "given-up") this.#givenUp.add(name);
   }
 
@@ -88,7 +88,7 @@ export class Oracle {
     require(!own || !due || own.checksum === due.checksum, "one log", () =>
       `${name} has committed another entry ${status.commitIndex}`);
     if (status.identity.origin !== undefined && before?.phase !== "started")
-      this.#birth(machine, node, ledger);
+      this.#initialization(machine, node, ledger);
     if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
   }
 
@@ -101,7 +101,7 @@ export class Oracle {
 
   #ledgerOf({ shard, name }: Machine): Ledger {
     const ledger = this.#ledgers.get(shard);
-    require(ledger !== undefined, "birth", () => `${name} runs, and no split is committed`);
+    require(ledger !== undefined, "initialization", () => `${name} runs, and no split is committed`);
     return ledger;
   }
 
@@ -110,18 +110,19 @@ export class Oracle {
     return this.ledgers.findLast((ledger) => ledger.beganWith(slot)) as Ledger;
   }
 
-  #birth(machine: Machine, node: Node, ledger: Ledger): void {
+  #initialization(machine: Machine, node: Node, ledger: Ledger): void {
     const { name, status } = machine;
     const { replica } = node;
-    require(!this.#givenUp.has(name), "birth", () => `${name} is born, although it had given up`);
-    this.#world.marks.count("reached: a node was born");
-    // It may find a damaged row in the step of its birth. Then it never serves a read.
+    require(!this.#givenUp.has(name), "initialization", () =>
+      `${name} is initialized, although it had given up`);
+    this.#world.marks.count("reached: a node was initialized");
+    // It may find a damaged row in the step of its initialization. Then it never serves a read.
     if (replica === null && node.status()?.damage !== undefined) return;
     const index = replica?.readableIndex ?? null;
-    // Messages that waited for the birth may have brought a part of a snapshot.
-    if (index === null && (status?.lastIndex ?? 0) > ledger.bornAt) return;
-    require(replica !== null && index !== null && index >= ledger.bornAt, "birth", () =>
-      `${name} starts, and can't read up to ${ledger.bornAt}`);
+    // Messages that waited for the initialization may have brought a part of a snapshot.
+    if (index === null && (status?.lastIndex ?? 0) > ledger.initializedAt) return;
+    require(replica !== null && index !== null && index >= ledger.initializedAt, "initialization", () =>
+      `${name} starts, and can't read up to ${ledger.initializedAt}`);
     machine.inspect(() => probe(machine, replica, index, ledger));
   }
 
@@ -227,10 +228,10 @@ export class Oracle {
     require(step !== "cancelled", "one owner", () => `${shard} is cancelled after it was split off`);
     if (step !== "released") return;
     for (const id of toList(regions).map((_, index) => index + 1)) {
-      if (this.#born.has(`${shard}/${id}`)) continue;
+      if (this.#initialized.has(`${shard}/${id}`)) continue;
       require(!isMember(heir.configuration, id), "rows stay", () =>
         `${shard} is released without node ${id}`);
-      marks.count("reached: an unborn node was replaced");
+      marks.count("reached: an uninitialized node was replaced");
     }
   }
 }

@@ -13,8 +13,8 @@ export interface ShardReport {
   readonly seen: ShardStatus;
 }
 
-/** How often a status check asks again while nodes of a new shard are not born, and the pause before each time, ms. */
-const birth = { asksMax: 4, pauseMs: 200 };
+/** How often a status check asks again while nodes of a new shard are not initialized, and the pause before each time, ms. */
+const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
 
@@ -38,9 +38,9 @@ function askMembers(
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, call, shard } = ctx;
   let seen = await askMembers(ctx, leftMs(ctx), heard);
-  // A shard is known a moment before its nodes are born. That moment must not look like an outage.
-  for (let asks = 0; asks < birth.asksMax && hasUnborn(seen) && leftMs(ctx) > answerMs; asks += 1) {
-    await api.world.sleep(birth.pauseMs);
+  // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
+  for (let asks = 0; asks < retry.asksMax && hasUninitialized(seen) && leftMs(ctx) > answerMs; asks += 1) {
+    await api.world.sleep(retry.pauseMs);
     seen = await askMembers(ctx, leftMs(ctx), heard);
   }
   const sleeper = toWake(seen, shard);
@@ -77,11 +77,11 @@ function hasMissedRoom({ leader, statuses }: ShardStatus): boolean {
 }
 
 /** Whether a member of a shard that is split off has not started. */
-function hasUnborn({ statuses, configuration }: ShardStatus): boolean {
-  const unborn = statuses.filter(
+function hasUninitialized({ statuses, configuration }: ShardStatus): boolean {
+  const uninitialized = statuses.filter(
     ({ phase, identity, isRemoved }) => phase === "prepared" && !isRemoved && identity.origin !== undefined,
   );
-  return configuration !== null && unborn.some(({ identity }) => isMember(configuration, identity.id));
+  return configuration !== null && uninitialized.some(({ identity }) => isMember(configuration, identity.id));
 }
 
 /**

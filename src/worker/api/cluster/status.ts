@@ -128,7 +128,7 @@ function memberOf(
   return { id, region, part, ...state, ...Object.fromEntries(facts) };
 }
 
-/** Whether a node of a new shard will never be born. It has removed its rows, so it is as good as one without storage. */
+/** Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one without storage. */
 const hasGivenUp = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
 /** The reports about one member: its own, and the leader's view of it. Either may be missing. */

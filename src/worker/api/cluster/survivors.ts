@@ -25,7 +25,7 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
 const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
   ctx.api.router.status(ctx.call, ctx.shard, leftMs(ctx));
 
-/** A node of a new shard has a log of its own only once it is born. */
+/** A node of a new shard has a log of its own only once it is initialized. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
 
 /** The nodes of a shard that have a log, the newest log first, and the nodes that don't answer. */
@@ -65,7 +65,7 @@ export function possibleSplits(regions: readonly string[]): readonly Candidate[]
 
 /**
  * Where a shard's slots end: at the first of these splits whose new shard has them. The newer shard wins as soon as one of its nodes
- * is born, because it may have acknowledged records. Otherwise the old shard keeps the slots, unless it has released the split, and so
+ * is initialized, because it may have acknowledged records. Otherwise the old shard keeps the slots, unless it has released the split, and so
  * deletes the logs. Throws the problem `no-leader` if no node of such a shard answers.
  */
 export async function endOfSlots(
@@ -75,12 +75,15 @@ export async function endOfSlots(
 ): Promise<number> {
   const later = splits.filter((split) => split.at > from);
   const released = Math.min(until, ...later.filter(({ isReleased }) => isReleased).map((split) => split.at));
-  const bornAt = async (split: Candidate): Promise<number> => {
+  const slotTaken = async (split: Candidate): Promise<number> => {
     const shard = splitOff(ctx.shard, split);
     const { statuses, found } = await shardStatusOf({ ...ctx, shard });
     if ([...found.values()].every((one) => one === "unreachable"))
       throw failureProblem("not-leader", shard.name);
     return statuses.some(hasLog) ? split.at : until;
   };
-  return Math.min(released, ...(await Promise.all(later.filter((split) => split.at < released).map(bornAt))));
+  return Math.min(
+    released,
+    ...(await Promise.all(later.filter((split) => split.at < released).map(slotTaken))),
+  );
 }

@@ -13,12 +13,12 @@ const origin = { shard: "main", index: toIndex(1), members: [] };
 const nodesAt = (at: number) => shardOf(shardNameAt("main", at), regions).members;
 
 /** A new isolate of `main`, from which shard 8 has split off, and from that shard c. Only shard 8 knows of c. */
-async function afterSplits(isBorn = true): Promise<Harness> {
+async function afterSplits(isInitialized = true): Promise<Harness> {
   const api = new Harness();
   await api.bootstrap();
   for (const node of [0x8000, 0xc000].flatMap(nodesAt)) {
     await api.nodes.prepare(node, { ...bootstrapIdentity(node.shard, node.id, regions), origin });
-    if (isBorn || node.shard === "main~8") await api.nodes.start(node);
+    if (isInitialized || node.shard === "main~8") await api.nodes.start(node);
   }
   const splitPoints = [0x8000, 0xc000].map((at) => ({ at, regions }));
   report(api, "main", { splitPoints: splitPoints.slice(0, 1) });
@@ -62,7 +62,7 @@ test("a node that hangs takes no time from the shards that have split off", asyn
   }
 });
 
-test("the moment before a shard's birth is no outage, but a shard that stays unborn is one", async () => {
+test("the moment before a shard's initialization is no outage, but a shard that stays uninitialized is one", async () => {
   const api = await afterSplits(false);
   expect(await api.sibling().send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
   vi.spyOn(api.slept, "push").mockImplementation(() => {
