@@ -5,7 +5,7 @@ import type { Outcome } from "../../src/core/log/outcome.ts";
 import { decodeRecords, encodeRecords } from "../../src/core/log/records.ts";
 import { appendCommand, plainState } from "../../src/core/log/state.ts";
 import { type AppendEntry, type ProducerTuple, toSeq } from "../../src/core/log/types.ts";
-import type { Life, LogView, ProducerBatch, Tail } from "../../src/core/log/view.ts";
+import type { Incarnation, LogView, ProducerBatch, Tail } from "../../src/core/log/view.ts";
 import type { Raft } from "../../src/core/raft/raft.ts";
 import type { ConfirmedRead } from "../../src/core/raft/ready.ts";
 import type { State } from "../../src/core/raft/state.ts";
@@ -91,7 +91,7 @@ export class Waiting {
 }
 
 /** The one log of this world. It exists from the beginning. */
-const life: Life = {
+const incarnation: Incarnation = {
   id: toIndex(0),
   name: "log",
   deleted: false,
@@ -135,8 +135,8 @@ function decideRecord(
   const value = new TextEncoder().encode(text);
   const records = encodeRecords([{ format: "text", headers: [], value }]);
   const view = viewOf(entries.flatMap((entry) => batchOf(entry) ?? []));
-  const subject = { life, view, tail: view.tail(life.id), now };
-  return decideAppend(appendCommand(life.name, { count: 1, records }, { producer }), subject);
+  const subject = { incarnation, view, tail: view.tail(incarnation.id), now };
+  return decideAppend(appendCommand(incarnation.name, { count: 1, records }, { producer }), subject);
 }
 
 /** What is in the log, for the leader's decision. There is one log and one producer. */
@@ -144,8 +144,8 @@ function viewOf(batches: readonly Batch[]): LogView {
   const last = batches.at(-1) ?? null;
   const tail: Tail = { seq: toSeq(batches.length), bytes: 0, timestamp: last?.timestamp ?? 0 };
   return {
-    life: () => life,
-    lifeOf: () => life,
+    incarnation: () => incarnation,
+    incarnationOf: () => incarnation,
     forksOf: () => [],
     volumes: () => [],
     document: () => null,

@@ -70,7 +70,7 @@ export class Keyring {
 }
 
 /** How long a key signs before the next one is published, ms. */
-export const KEY_LIFE_MS = 90 * 86_400_000;
+export const KEY_LIFETIME_MS = 90 * 86_400_000;
 
 /**
  * How long a key is published before it signs, and after it has signed, ms. After this time, every verifier's key set has the new
@@ -92,7 +92,7 @@ interface KeyRing {
 
 /** Whether the next key must be published, or the published one must begin to sign. */
 function isStepDue({ next, since }: KeyRing, now: number): boolean {
-  return now >= since + (next === null ? KEY_LIFE_MS : KEY_OVERLAP_MS);
+  return now >= since + (next === null ? KEY_LIFETIME_MS : KEY_OVERLAP_MS);
 }
 
 /** The ring after the next step. `ring` is null if there is no ring yet. `made` is a new key, for a step that needs one. */

@@ -1,6 +1,6 @@
 import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
-import { aliasCommand, clusterNameOf, firstSlotOf, shardsMax, slotOf, slotOfLife } from "../core/log/slot.ts";
+import { aliasCommand, clusterNameOf, firstSlotOf, shardsMax, slotOf, slotOfLog } from "../core/log/slot.ts";
 import { createCommand, sourceOf } from "../core/log/state.ts";
 import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
@@ -168,7 +168,7 @@ export class Shards {
       const { result } = await this.query(call, cluster, source, () => request);
       if (result.kind !== "description")
         return refused(result.kind === "log-gone" ? "source-gone" : "source-not-found");
-      slot = slotOfLife(result);
+      slot = slotOfLog(result);
       const refusal = await this.#writeAlias(call, cluster, command, slot);
       if (refusal !== null) return { kind: "refused", refusal };
     }

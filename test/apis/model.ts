@@ -73,7 +73,7 @@ export class Model {
     return { status: 201 };
   }
 
-  /** A new life continues where the last one ended. */
+  /** A new incarnation continues where the last one ended. */
   #begin(name: string, type: string | null, records: readonly ModelRecord[]): void {
     const before = this.logs.get(name)?.records ?? [];
     this.#add(name, { records: [...before, ...records], earliest: before.length, type, fork: null });

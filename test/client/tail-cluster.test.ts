@@ -98,7 +98,7 @@ describe("a snapshot", () => {
   });
 
   it("is not continued with the records of a new log of the same name", async () => {
-    const log = await longLog("passed-life");
+    const log = await longLog("passed-incarnation");
     const items = log.tail({ from: "snapshot" })[Symbol.asyncIterator]();
     for (const _ of ["the snapshot", "record 1"]) await items.next();
     await log.delete();

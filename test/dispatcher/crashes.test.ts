@@ -50,10 +50,10 @@ async function finish(reply: Awaited<ReturnType<typeof claim>>, acks: Readonly<R
 }
 
 describe("an object that has lost its memory", () => {
-  it("looks at no stream of a subscription that the news do not concern, life after life", async () => {
+  it("looks at no stream of a subscription that the news do not concern, instance after instance", async () => {
     await settled({ ...pull, streams: ["manual/a"] });
     stage.backing.queries.length = 0;
-    for (let life = 0; life < 3; life += 1) {
+    for (let instance = 0; instance < 3; instance += 1) {
       stage.evict();
       await stage.append("other");
       await stage.pass(60_000);
@@ -359,7 +359,7 @@ describe("an append between", () => {
 });
 
 describe("a stream that is created again as a fork, at positions that it had before", () => {
-  /** The first record of its new life has the position of the second one of the old life. */
+  /** The first record of its new incarnation has the position of the second one of the old incarnation. */
   async function remade(): Promise<void> {
     await stage.append("source");
     await stage.backing.command({ kind: "delete", name: "events/a" });
@@ -380,7 +380,7 @@ describe("a stream that is created again as a fork, at positions that it had bef
     expect(await finish(claimed, { "events/a": 2 })).toMatchObject({ body: { next_wake: false } });
   });
 
-  it("does not count acknowledgements of its old life", async () => {
+  it("does not count acknowledgements of its old incarnation", async () => {
     await settled({ ...pull, streams: ["events/a"] });
     for (let i = 0; i < 2; i += 1) await stage.append("events/a");
     const claimed = await claim();
@@ -462,7 +462,7 @@ describe("a write whose answer is lost", () => {
   });
 });
 
-describe("two lives of the object at once", () => {
+describe("two instances of the object at once", () => {
   it("claim a wake once", async () => {
     await settled(pull);
     await stage.append("events/a");

@@ -9,7 +9,7 @@ import type {
 
 export const TTL = 10_000;
 
-/** The life of all streams. */
+/** The incarnation of all streams. */
 export const LOG = 7;
 
 const base = { lease_ttl_ms: TTL };
@@ -37,7 +37,7 @@ export function subscriptionOf(
     ...{
       id: "sub",
       prefix: "",
-      incarnation: "life-1",
+      incarnation: "incarnation-1",
       configuration,
       configurationHash: "hash",
       createdAt: 0,

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
-import { KEY_LIFE_MS, KEY_OVERLAP_MS, Keyring } from "../../src/dispatcher/keyring.ts";
+import { KEY_LIFETIME_MS, KEY_OVERLAP_MS, Keyring } from "../../src/dispatcher/keyring.ts";
 
 const minute = 60_000;
 
@@ -16,7 +16,7 @@ function begin(): void {
 
 beforeEach(begin);
 
-/** The keyring of another life of the object, with an empty memory. */
+/** The keyring of another instance of the object, with an empty memory. */
 const another = () =>
   new Keyring({
     now: () => now,
@@ -44,7 +44,7 @@ describe("the keys of webhooks", () => {
 
   it("are rotated: the next is published, later it signs, and the last one stays published for some time", async () => {
     const first = await kid();
-    now += KEY_LIFE_MS - 1;
+    now += KEY_LIFETIME_MS - 1;
     expect(await kid()).toBe(first);
     expect(await published()).toEqual([first]);
     now += 1;
@@ -63,7 +63,7 @@ describe("the keys of webhooks", () => {
 
   it("are revoked at once, also the next ones, and again by a second revocation", async () => {
     const first = await kid();
-    now += KEY_LIFE_MS;
+    now += KEY_LIFETIME_MS;
     await kid();
     const before = await published();
     expect(before).toHaveLength(2);
@@ -85,7 +85,7 @@ it("a verifier with a cached key set always knows the signing key, whatever is l
       ms: fc.oneof(
         fc.integer({ min: 1, max: 2 * minute }),
         fc.integer({ min: 1, max: 2 * KEY_OVERLAP_MS }),
-        fc.integer({ min: 1, max: KEY_LIFE_MS }),
+        fc.integer({ min: 1, max: KEY_LIFETIME_MS }),
       ),
       isLost: fc.boolean(),
     }),

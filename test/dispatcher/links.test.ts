@@ -85,8 +85,8 @@ it("a stream that was restored is linked once it has records that the file had n
   const before = subscriptionOf(webhook, { links: [] });
   expect(relinked(before, look(5, ["events/b"])).links).toEqual([]);
   expect(relinked(before, look(6, ["events/b"])).links).toEqual([glob("events/b", 5)]);
-  const ofEarlierLife = subscriptionOf(webhook, { links: [{ ...glob("events/b", 2), log: LOG - 1 }] });
-  expect(relinked(ofEarlierLife, look(6, [])).links).toMatchObject([{ acked: 5, log: LOG }]);
+  const ofEarlierIncarnation = subscriptionOf(webhook, { links: [{ ...glob("events/b", 2), log: LOG - 1 }] });
+  expect(relinked(ofEarlierIncarnation, look(6, [])).links).toMatchObject([{ acked: 5, log: LOG }]);
 });
 
 describe("a stream that no longer exists", () => {

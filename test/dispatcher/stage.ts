@@ -18,11 +18,11 @@ export class Stage<B extends Backing = MemoryBacking> {
   readonly backing: B;
   /** Later than the real present, by which the expiry of tokens is checked. */
   now = 4_000_000_000_000;
-  /** The quota of a tenant in the next life of the object. */
+  /** The quota of a tenant in the next instance of the object. */
   quota = 0.25;
   alarmAt: number | null = null;
   readonly notes = new Map<string, string>();
-  readonly #lives: object[] = [];
+  readonly #instances: object[] = [];
   subscriptions: Subscriptions;
 
   constructor(backing?: B) {
@@ -32,31 +32,31 @@ export class Stage<B extends Backing = MemoryBacking> {
 
   /** The object loses its memory, even in the middle of its work; its alarm stays. */
   evict(): void {
-    this.#lives.length = 0;
+    this.#instances.length = 0;
     this.subscriptions = this.#object();
   }
 
-  /** Another life of the object, while the old one still runs. */
+  /** Another instance of the object, while the old one still runs. */
   successor(): Subscriptions {
     return this.#object();
   }
 
   #object(): Subscriptions {
-    const life = {};
-    this.#lives.push(life);
+    const instance = {};
+    this.#instances.push(instance);
     return new Subscriptions(
       this.backing,
       {
         now: () => this.now,
         random: () => 0.5,
         note: (name, text) => {
-          // A dead life of the object writes nothing.
-          if (this.#lives.includes(life)) this.notes.set(name, text);
+          // A dead instance of the object writes nothing.
+          if (this.#instances.includes(instance)) this.notes.set(name, text);
         },
         noted: (name) => this.notes.get(name) ?? null,
         arm: (at) => {
-          // A dead life of the object sets no alarm.
-          if (this.#lives.includes(life))
+          // A dead instance of the object sets no alarm.
+          if (this.#instances.includes(instance))
             this.alarmAt = Math.min(Math.max(at, this.now), this.alarmAt ?? Number.POSITIVE_INFINITY);
         },
       },

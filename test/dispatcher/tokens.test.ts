@@ -28,10 +28,10 @@ test("a token of an earlier wake is too late, and so is a request that names ano
   expect(await codeOf(token, { ...woken, wake: null }, refOf(woken))).toBe("FENCED");
 });
 
-test("a token of another subscription, or of another life of this one, is not valid", async () => {
+test("a token of another subscription, or of another incarnation of this one, is not valid", async () => {
   const token = await mintToken(woken, "secret");
   expect(await codeOf(token, { ...woken, id: "other" })).toBe("TOKEN_INVALID");
-  expect(await codeOf(token, { ...woken, incarnation: "life-2" })).toBe("TOKEN_INVALID");
+  expect(await codeOf(token, { ...woken, incarnation: "incarnation-2" })).toBe("TOKEN_INVALID");
 });
 
 test("a token that was signed with another secret is not valid", async () => {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
-import { KEY_LIFE_MS, KEY_OVERLAP_MS } from "../../src/dispatcher/keyring.ts";
+import { KEY_LIFETIME_MS, KEY_OVERLAP_MS } from "../../src/dispatcher/keyring.ts";
 import { formatOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { CallerKeys, OperationReply } from "../../src/protocol/subscriptions/operation.ts";
 import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
@@ -309,7 +309,7 @@ describe("a delivery that fails", () => {
 it("a webhook is called with a signature that the published keys verify, also during their rotation", async () => {
   receiver.reactions.push(done);
   const kids: string[] = [];
-  for (const [at, ms] of [0, KEY_LIFE_MS, KEY_OVERLAP_MS, KEY_OVERLAP_MS].entries()) {
+  for (const [at, ms] of [0, KEY_LIFETIME_MS, KEY_OVERLAP_MS, KEY_OVERLAP_MS].entries()) {
     stage.now += ms;
     await stage.append("events/a");
     const { headers, raw } = await stage.until(() => receiver.call(at));

@@ -28,7 +28,7 @@ describe("an alarm", () => {
     expect(set).toEqual([300, 200]);
   });
 
-  it("that an earlier life has set is not set again", () => {
+  it("that an earlier instance has set is not set again", () => {
     const { alarm, set } = setUp(300);
     alarm.ensure(300, 100);
     expect(set).toEqual([]);

@@ -24,8 +24,8 @@ function archived() {
     node.host.flush();
     bucket.settle();
   }
-  const life = node.host.storage.view(toIndex(1_000)).life("a");
-  if (life?.state.archived !== 2) throw new Error("the records are not archived");
+  const incarnation = node.host.storage.view(toIndex(1_000)).incarnation("a");
+  if (incarnation?.state.archived !== 2) throw new Error("the records are not archived");
   const bounds = { pageRecords: 1, pageBytes: 1, roundBytes: 1_000_000, stallMs: 30_000 };
   const tails = new FanOut(() => node.node.replica, node.host, bounds);
   const read = (tenant: string, timeoutMs?: number) => {
@@ -33,7 +33,7 @@ function archived() {
     const query = { ...request.query, recordsMax: 1 };
     return node.ask({ ...request, query, tenant }, timeoutMs);
   };
-  return { node, bucket, tails, read, log: life.id, gets: vi.spyOn(bucket, "get") };
+  return { node, bucket, tails, read, log: incarnation.id, gets: vi.spyOn(bucket, "get") };
 }
 
 it("ten thousand tails that wait for the same part of the archive all get it", () => {

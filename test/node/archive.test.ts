@@ -82,7 +82,7 @@ class Archived {
   }
 
   archived(name: string): number {
-    return this.view.life(name)?.state.archived ?? 0;
+    return this.view.incarnation(name)?.state.archived ?? 0;
   }
 
   /** The rows that are left. */

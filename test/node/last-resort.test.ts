@@ -51,7 +51,7 @@ function refused() {
 }
 
 describe("a node whose storage has ended before its limit", () => {
-  it("refuses records and serves what it has acknowledged, also later and in its next life", () => {
+  it("refuses records and serves what it has acknowledged, also later and in its next instance", () => {
     const { ask, pass, restart, stored, isExhausted } = refused();
     for (const goOn of [() => pass(0), () => pass(61_000), () => restart(false)]) {
       goOn();

@@ -139,7 +139,7 @@ describe("the appends that a leader takes", () => {
   });
 });
 
-describe("an object that was superseded by another life of it", () => {
+describe("an object that was superseded by another instance of it", () => {
   const supersede = ({ host }: Leader): void => {
     host.storage.assertCurrent = () => {
       throw new Error("superseded");

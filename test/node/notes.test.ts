@@ -12,7 +12,7 @@ const drowsy = { ...options, sleepAfterMs: 500 };
 const names = Array.from({ length: 120 }, (_, at) => `log-${at}`);
 const limited = { tenant: "log-", limits: { ...noLimits, logs: 2 } };
 
-/** A node that leads alone, and sleeps after these commands. `wake` gives one more to a new life of its object. */
+/** A node that leads alone, and sleeps after these commands. `wake` gives one more to a new instance of its object. */
 function asleepAfter(commands: readonly Command[]) {
   const leader = new Leader([1], null, drowsy);
   const { host } = leader;
@@ -32,35 +32,43 @@ function asleepAfter(commands: readonly Command[]) {
     host.flush();
     return answers[0];
   };
-  return { leader, host, hear, wake, lifeOf: (name: string) => host.storage.view(everything).life(name) };
+  return {
+    leader,
+    host,
+    hear,
+    wake,
+    incarnationOf: (name: string) => host.storage.view(everything).incarnation(name),
+  };
 }
 
 describe("a leader that loses its memory in each sleep", () => {
   it("sweeps every log in the end", () => {
     const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 30_000 } };
     const logs = names.map((name) => createCommand(name, { settings }));
-    const { wake, lifeOf } = asleepAfter([...logs, appendTo("log-119"), createCommand("a")]);
+    const { wake, incarnationOf } = asleepAfter([...logs, appendTo("log-119"), createCommand("a")]);
     for (let wakes = 0; wakes < 16; wakes += 1) wake(appendTo("a"));
-    expect(lifeOf("log-119")?.state.earliest).toBe(1);
+    expect(incarnationOf("log-119")?.state.earliest).toBe(1);
   });
 
   it("sweeps the log that woke it at once", () => {
     const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
-    const { wake, lifeOf } = asleepAfter(names.map((name) => createCommand(name, { settings })));
+    const { wake, incarnationOf } = asleepAfter(names.map((name) => createCommand(name, { settings })));
     wake(appendTo("log-119", { count: 4 }));
-    expect(lifeOf("log-119")?.state.earliest).toBe(3);
+    expect(incarnationOf("log-119")?.state.earliest).toBe(3);
   });
 
   it("sweeps a log that changed between its last look and its sleep", () => {
     const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
-    const { leader, wake, lifeOf } = asleepAfter(names.map((name) => createCommand(name, { settings })));
+    const { leader, wake, incarnationOf } = asleepAfter(
+      names.map((name) => createCommand(name, { settings })),
+    );
     leader.host.pass(60_000);
     for (const name of ["log-0", "log-60"])
       leader.run({ kind: "command", command: appendTo(name, { count: 4 }) });
     leader.ring(500);
-    expect(lifeOf("log-60")?.state.earliest).toBe(0);
+    expect(incarnationOf("log-60")?.state.earliest).toBe(0);
     wake(appendTo("log-0"));
-    expect(lifeOf("log-60")?.state.earliest).toBe(3);
+    expect(incarnationOf("log-60")?.state.earliest).toBe(3);
   });
 
   it("keeps a tenant within its limits, whoever adds or deletes its logs", () => {

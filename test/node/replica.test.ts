@@ -80,12 +80,12 @@ describe("a node shows what is committed, and all of it", () => {
   it("from one lookup of a log for all reads between two commits", () => {
     const follower = new Follower();
     follower.hear(from.append({ entries: [made, appended(2, 0), appended(3, 1)], commitIndex: 2 }));
-    using lives = vi.spyOn(SqliteView.prototype, "life");
+    using incarnations = vi.spyOn(SqliteView.prototype, "incarnation");
     using tails = vi.spyOn(SqliteView.prototype, "tail");
     const read = () =>
       follower.node.replica?.result({ kind: "describe", name: "a" }, follower.readableIndex ?? toIndex(0));
     expect([read(), read(), read()]).toMatchObject([{ tail: 1 }, { tail: 1 }, { tail: 1 }]);
-    expect(lives.mock.calls.filter(([name]) => name === "a")).toHaveLength(1);
+    expect(incarnations.mock.calls.filter(([name]) => name === "a")).toHaveLength(1);
     expect(tails).toHaveBeenCalledOnce();
     follower.hear(from.append({ prevIndex: 3, prevTerm: 1, entries: [], commitIndex: 3 }));
     expect(read()).toMatchObject({ tail: 2 });

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import { type Settings, toSeq } from "../../src/core/log/types.ts";
-import type { Life } from "../../src/core/log/view.ts";
+import type { Incarnation } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
@@ -15,16 +15,16 @@ const told = (name: string, parts: Partial<Settings>): Request => ({
 const keeping = (records: number) => ({ retention: { ...keepAll, records } });
 const append = (name: string): Request => ({ kind: "command", command: appendTo(name, { count: 4 }) });
 
-const lifeOf = ({ host }: Leader, name: string): Life | null =>
-  host.storage.view(toIndex(1_000_000)).life(name);
+const incarnationOf = ({ host }: Leader, name: string): Incarnation | null =>
+  host.storage.view(toIndex(1_000_000)).incarnation(name);
 
 it("a leader trims what retention does not keep, with its next alarms", () => {
   const leader = new Leader([1]);
   leader.ask(told("a", keeping(3)));
   leader.ask(append("a"));
-  expect(lifeOf(leader, "a")?.state.earliest).toBe(0);
+  expect(incarnationOf(leader, "a")?.state.earliest).toBe(0);
   leader.ring(1_000);
-  expect(lifeOf(leader, "a")?.state.earliest).toBe(1);
+  expect(incarnationOf(leader, "a")?.state.earliest).toBe(1);
 });
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
@@ -32,9 +32,9 @@ it("a leader deletes a log when its time is over, and it is asked for nothing", 
   leader.ask(told("a", { ttlSeconds: 2 }));
   leader.ring(1_000);
   leader.ring(1_000);
-  expect(lifeOf(leader, "a")).toMatchObject({ deleted: false });
+  expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
   leader.ring(1_000);
-  expect(lifeOf(leader, "a")).toMatchObject({ deleted: true, state: { start: toSeq(0) } });
+  expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true, state: { start: toSeq(0) } });
 });
 
 it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () => {
@@ -44,7 +44,7 @@ it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () =>
   leader.ask(told("a", { ttlSeconds: 1 }));
   leader.host.flush();
   leader.ring(1_100);
-  expect(lifeOf(leader, "a")).toMatchObject({ deleted: true });
+  expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true });
   expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
 });
 
@@ -71,8 +71,9 @@ it("every log has its turn, however many there are", () => {
     leader.run(append(`log-${i}`));
   }
   const trimmed = () =>
-    Array.from({ length: 130 }, (_, i) => lifeOf(leader, `log-${i}`)?.state.earliest).filter((it) => it === 3)
-      .length;
+    Array.from({ length: 130 }, (_, i) => incarnationOf(leader, `log-${i}`)?.state.earliest).filter(
+      (it) => it === 3,
+    ).length;
   const counts = [0, 1, 2, 3].map(() => {
     leader.ring(1_000);
     leader.host.flush();
@@ -92,7 +93,7 @@ it("a quiet log has its turn beside more busy ones than one look takes", () => {
     leader.ring(1_000);
     leader.host.flush();
   }
-  expect(lifeOf(leader, "quiet")).toMatchObject({ deleted: true });
+  expect(incarnationOf(leader, "quiet")).toMatchObject({ deleted: true });
 });
 
 it("a node that does not lead writes nothing", () => {
@@ -103,6 +104,6 @@ it("a node that does not lead writes nothing", () => {
   leader.ring(1_100);
   leader.ring(1_100);
   expect(leader.node.status()?.role).not.toBe("leader");
-  expect(lifeOf(leader, "a")).toMatchObject({ deleted: false });
+  expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
   expect(leader.host.database.written).toBeGreaterThanOrEqual(before);
 });

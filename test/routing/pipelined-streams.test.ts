@@ -12,7 +12,7 @@ test("the producer of Durable Streams goes on if its earlier batches are collect
   const nodes = new FleetNodes();
   const api = nodes.isolate();
   const headers = { "Content-Type": contentType };
-  await api.send("PUT", path, { headers, body: "of an earlier life" });
+  await api.send("PUT", path, { headers, body: "of an earlier incarnation" });
   await api.send("DELETE", path);
   await api.send("PUT", path, { headers });
 

@@ -45,12 +45,12 @@ function faultOf(body: () => unknown): { fault: StorageFault; index: number | nu
 }
 
 describe("sqlite", () => {
-  it("asks whether its object is current in a way that an old life fails, and writes nothing for it", () =>
+  it("asks whether its object is current in a way that an old instance fails, and writes nothing for it", () =>
     inObject(({ id, storage }) => {
       const accesses: Access[] = [];
       const watched = strictStorage(storage, account.placementOf(id), (access) => accesses.push(access));
       new SqliteStorage(watched).assertCurrent();
-      // The `SELECT` of an old life succeeds.
+      // The `SELECT` of an old instance succeeds.
       expect(accesses).toEqual(["other"]);
     }));
 
@@ -87,7 +87,7 @@ describe("sqlite", () => {
       const plan: string[] = [];
       const explaining = new SqliteStorage(explained(disk, plan));
       const view = explaining.view(everything);
-      view.life("a");
+      view.incarnation("a");
       view.tail(toIndex(2));
       view.lastBatch(toIndex(2), "p");
       view.batch(toIndex(2), "p", 0, 0);

@@ -51,15 +51,15 @@ export interface Contents {
 /** The shards of a backup, by their names. */
 type Shards = ReadonlyMap<string, WholeShard>;
 
-/** Names a life among those of all shards. */
-export const lifeKey = (shard: string, id: LogId): string => `${shard} ${id}`;
+/** Names an incarnation among those of all shards. */
+export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
  * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
  * records or snapshots.
  */
 export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
-  const lives = new Map<string, Life>();
+  const incarnations = new Map<string, Incarnation>();
   const shards = new Map<string, WholeShard>();
   const losses: (Loss & { shard: string })[] = [];
   let head: Head | null = null;
@@ -71,20 +71,20 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     if (part.kind === "end") shards.set(head.shard, { head, end: part });
     if (part.kind === "loss") losses.push({ ...part, shard: head.shard });
     for (const row of logRowsOf(part)) {
-      const key = lifeKey(head.shard, row.log);
-      const life = lives.get(key) ?? new Life(head.shard, row.log);
-      lives.set(key, life);
+      const key = logKey(head.shard, row.log);
+      const incarnation = incarnations.get(key) ?? new Incarnation(head.shard, row.log);
+      incarnations.set(key, incarnation);
       const late = isLate(row.entry, row.index, until);
-      if (part.kind === "archived") life.addArchived(row, late);
-      else life.add(row, late);
+      if (part.kind === "archived") incarnation.addArchived(row, late);
+      else incarnation.add(row, late);
     }
   }
   const [cluster] = shards.keys();
   if (cluster === undefined) throw new BackupError("cut", "It is empty.");
-  // A name's newest life in a shard may belong to another shard. Then its older lives are over too.
-  const ofShards = [...Map.groupBy(lives.values(), ({ shard }) => shard).values()];
+  // A name's newest incarnation in a shard may belong to another shard. Then its older incarnations are over too.
+  const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
-  const counted = inShards.filter((life) => life.countsIn(shards.get(life.shard)?.end));
+  const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
   const documentsOf = (log: string) => [...(counted.find(({ name }) => name === log)?.documents ?? [])];
   const subscriptions = new Map(
     documentsOf(SUBSCRIPTIONS_LOG)
@@ -95,14 +95,14 @@ export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Pro
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   // A log from after the moment takes no name from another one.
-  const found = new Map(counted.map((life) => [life, life.found(until)]));
+  const found = new Map(counted.map((incarnation) => [incarnation, incarnation.found(until)]));
   const named = newestOf(
-    counted.filter((life) => found.get(life) !== null),
+    counted.filter((incarnation) => found.get(incarnation) !== null),
     shards,
   );
-  const logs = [...found].flatMap(([life, log]) => {
+  const logs = [...found].flatMap(([one, log]) => {
     if (log === null) return [];
-    return named.get(log.name) === life ? log : { ...log, name: secondNameOf(log), isHidden: true as const };
+    return named.get(log.name) === one ? log : { ...log, name: secondNameOf(log), isHidden: true as const };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
@@ -119,18 +119,18 @@ const secondNameOf = ({ name, shard, id }: FoundLog): string =>
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 
 /**
- * The newest life of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
- * lives.
+ * The newest incarnation of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
+ * incarnations.
  */
-function newestOf(lives: Iterable<Life>, shards: Shards): Map<string, Life> {
-  const newest = new Map<string, Life>();
-  for (const life of lives)
-    if (life.name !== null && life.replaces(newest.get(life.name), shards)) newest.set(life.name, life);
+function newestOf(incarnations: Iterable<Incarnation>, shards: Shards): Map<string, Incarnation> {
+  const newest = new Map<string, Incarnation>();
+  for (const log of incarnations)
+    if (log.name !== null && log.replaces(newest.get(log.name), shards)) newest.set(log.name, log);
   return newest;
 }
 
-/** Gathers the rows of one life. The rows come in order, except for archived rows. */
-class Life {
+/** Gathers the rows of one incarnation. The rows come in order, except for archived rows. */
+class Incarnation {
   readonly shard: string;
   readonly id: LogId;
   name: string | null = null;
@@ -141,7 +141,7 @@ class Life {
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
-  /** Where the records end at the moment. Null: the life has no rows before the moment. */
+  /** Where the records end at the moment. Null: the incarnation has no rows before the moment. */
   #end: number | null = null;
   /** Where the first row after the moment begins. */
   #next = Number.POSITIVE_INFINITY;
@@ -157,15 +157,15 @@ class Life {
   }
 
   /**
-   * Compares two lives of a name. They are in different shards only if a salvage lacks a shard's last entries. Then the
+   * Compares two incarnations of a name. They are in different shards only if a salvage lacks a shard's last entries. Then the
    * deletion of one says nothing about the other, and requests find the one in the name's own shard, even if it is older.
    */
-  replaces(other: Life | undefined, shards: Shards): boolean {
+  replaces(other: Incarnation | undefined, shards: Shards): boolean {
     if (other === undefined) return true;
     if (other.shard === this.shard) return this.id > other.id;
     if (other.#deleted !== this.#deleted) return other.#deleted;
     if (other.#isAtHome(shards) !== this.#isAtHome(shards)) return this.#isAtHome(shards);
-    return (this.#state?.changedAt.life ?? 0) > (other.#state?.changedAt.life ?? 0);
+    return (this.#state?.changedAt.incarnation ?? 0) > (other.#state?.changedAt.incarnation ?? 0);
   }
 
   #isAtHome(shards: Shards): boolean {
@@ -174,7 +174,7 @@ class Life {
   }
 
   /**
-   * Whether the life belongs to its shard at the shard's end. After a split, both shards have the states of the other half's logs,
+   * Whether the incarnation belongs to its shard at the shard's end. After a split, both shards have the states of the other half's logs,
    * and delete them. The first shard has the subscriptions, and the other shards have only copies of its limits.
    */
   countsIn(end: End | undefined): boolean {
@@ -276,14 +276,14 @@ export interface Target {
   readonly archived: readonly Span[];
 }
 
-/** The records that a target gets from one life. */
+/** The records that a target gets from one incarnation. */
 export interface Source extends Span {
   readonly target: Target;
   /** Whether the records were appended to a fork's source. Then the target does not know their producers. */
   readonly isInherited: boolean;
 }
 
-/** What is restored, and from where. The key of `sources` is the `lifeKey` of the life that has the records. */
+/** What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the records. */
 export interface Selection {
   readonly targets: readonly Target[];
   readonly sources: ReadonlyMap<string, Source>;
@@ -293,19 +293,19 @@ const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: fals
 
 /** Selects all logs. A fork stays a fork if the backup has its source. */
 export function allLogs({ logs }: Contents): Selection {
-  const present = new Set(logs.map(({ shard, id }) => lifeKey(shard, id)));
+  const present = new Set(logs.map(({ shard, id }) => logKey(shard, id)));
   const targets = logs.map((log) => {
     const { fork } = log.state;
     const state = {
       ...log.state,
-      fork: fork !== null && present.has(lifeKey(log.shard, fork.source)) ? fork : null,
+      fork: fork !== null && present.has(logKey(log.shard, fork.source)) ? fork : null,
     };
     return { log, name: log.name, state, archived: log.archived };
   });
   return {
     targets,
     sources: new Map(
-      targets.map((target) => [lifeKey(target.log.shard, target.log.id), { target, ...everything }]),
+      targets.map((target) => [logKey(target.log.shard, target.log.id), { target, ...everything }]),
     ),
   };
 }
@@ -323,9 +323,9 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
   const sources = new Map<string, Source>();
   for (const [at, { log: id, until }] of lineage.entries()) {
     const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
-    sources.set(lifeKey(log.shard, id), { target, from: first, until, isInherited: true });
+    sources.set(logKey(log.shard, id), { target, from: first, until, isInherited: true });
   }
-  return { targets: [target], sources: sources.set(lifeKey(log.shard, log.id), { target, ...everything }) };
+  return { targets: [target], sources: sources.set(logKey(log.shard, log.id), { target, ...everything }) };
 }
 
 /** The archived records that a fork shares with one of its ancestors. */

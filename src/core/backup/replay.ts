@@ -12,7 +12,7 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
-import { lifeKey, type Selection, type Source, type Target } from "./contents.ts";
+import { logKey, type Selection, type Source, type Target } from "./contents.ts";
 import { BackupError } from "./frames.ts";
 import { isLate, type Moment } from "./moment.ts";
 import { type LogRow, logRowsOf, type Part } from "./parts.ts";
@@ -80,7 +80,7 @@ class Replay {
   }
 
   *row(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const source = this.#sources.get(lifeKey(shard, log));
+    const source = this.#sources.get(logKey(shard, log));
     if (source === undefined || isLate(entry, index, this.#options.until)) return;
     const batch = batchFrom(source, entry);
     if (batch === null) return;
@@ -109,7 +109,7 @@ class Replay {
 
   /** The step for a row, if that row holds the snapshot of a log to restore. */
   *snapshot(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const target = this.#sources.get(lifeKey(shard, log))?.target;
+    const target = this.#sources.get(logKey(shard, log))?.target;
     if (target?.log.snapshotRow !== index || target.log.deleted) return;
     if (entry.kind === "document" && entry.value !== null)
       yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
@@ -130,7 +130,7 @@ class Replay {
 
   /** The log that a fork shares records with; undefined: none, or the records are copied. */
   #sourceOf({ log, state }: Target): Target | undefined {
-    return state.fork === null ? undefined : this.#sources.get(lifeKey(log.shard, state.fork.source))?.target;
+    return state.fork === null ? undefined : this.#sources.get(logKey(log.shard, state.fork.source))?.target;
   }
 
   /** Goes to the end of a log, whose last records may be trimmed. */

@@ -5,19 +5,19 @@ import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
 import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } from "./types.ts";
-import { type BatchMark, firstNeeded, type Life, type LogView, presentLife } from "./view.ts";
+import { type BatchMark, firstNeeded, type Incarnation, type LogView, presentIncarnation } from "./view.ts";
 
 /**
  * The batches of a log's next volume: the oldest `volumeBytes`, or a little less, once the archive rule lets all of them move.
  * `byDefault` applies if the log has no rule of its own. Null: not enough batches can move. The newest batch never moves.
  */
 export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes: number): Span | null {
-  const { life, tail, view, now } = subject;
-  const { id: log, state } = life;
+  const { incarnation, tail, view, now } = subject;
+  const { id: log, state } = incarnation;
   // Most logs are small.
   if (tail.bytes - state.trimmedBytes < volumeBytes) return null;
   const { afterBytes, afterAgeMs } = isRule(state.archive) ? state.archive : byDefault;
-  const first = view.batchAt(log, nextToArchive(life, view));
+  const first = view.batchAt(log, nextToArchive(incarnation, view));
   // During a restore a fork may still read records before a gap, and a volume can't span a gap.
   if (first === null || first.start < (state.restored?.denseFrom ?? 0)) return null;
   const isOld = ({ bytes, timestamp }: BatchMark): boolean =>
@@ -34,7 +34,7 @@ export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes
  * Where a log's next volume begins: at the first batch that is in no volume and can still be read, also through forks. Never
  * goes back.
  */
-function nextToArchive({ id, state }: Life, view: LogView): number {
+function nextToArchive({ id, state }: Incarnation, view: LogView): number {
   const first = Math.max(state.archived, firstNeeded(id, view));
   return view.batchAt(id, first)?.start ?? first;
 }
@@ -44,15 +44,15 @@ function nextToArchive({ id, state }: Life, view: LogView): number {
  * volumes. Then the volume must not be used. `view` has all entries of the leader.
  */
 export function archival(log: LogId, volume: Volume, view: LogView, now: number): ArchiveEntry | null {
-  const life = presentLife(log, view);
-  if (life === null) return null;
-  const subject = { life, tail: view.tail(log), view, now };
-  if (isExpired(life.state, subject.tail, now)) return null;
-  if (nextToArchive(life, view) !== volume.from) return null;
-  const state = { ...life.state, archived: volume.until };
+  const incarnation = presentIncarnation(log, view);
+  if (incarnation === null) return null;
+  const subject = { incarnation, tail: view.tail(log), view, now };
+  if (isExpired(incarnation.state, subject.tail, now)) return null;
+  if (nextToArchive(incarnation, view) !== volume.from) return null;
+  const state = { ...incarnation.state, archived: volume.until };
   // Archiving does not count as a use of the log, so its time to live keeps running.
   const { timestamp } = subject.tail;
-  return { kind: "archive", name: life.name, state, volume, ...entryBase(subject), timestamp };
+  return { kind: "archive", name: incarnation.name, state, volume, ...entryBase(subject), timestamp };
 }
 
 /**
@@ -79,8 +79,8 @@ export function isObsolete(
   if (until <= firstNeeded(log, view, known)) return true;
   const [volume] = view.volumes(log, from, 1);
   if (volume !== undefined && nameOf(log, volume) === name) return false;
-  const life = presentLife(log, view);
-  return named.term < term || life === null || from < nextToArchive(life, view);
+  const incarnation = presentIncarnation(log, view);
+  return named.term < term || incarnation === null || from < nextToArchive(incarnation, view);
 }
 
 /** The fields in the name of a volume's object. */

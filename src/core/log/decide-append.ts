@@ -69,7 +69,7 @@ export function decideFirstAppend(command: AppendCommand, now: number, home: Hom
 /** The first of the append's conditions that does not hold. */
 function unmetCondition(
   command: AppendCommand,
-  { life: { state }, tail: { seq: tail } }: Subject,
+  { incarnation: { state }, tail: { seq: tail } }: Subject,
 ): Refusal | null {
   const { expectedSeq, fencingToken: token, writerSeq, contentType } = command;
   const { fencingToken } = state;
@@ -91,7 +91,7 @@ function takes(logType: string | null, type: string | null): boolean {
 /** Most appends change only the end of the log: their entry holds only the batch. */
 function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const { count, records, producer, writerSeq, closes } = command;
-  const { state } = subject.life;
+  const { state } = subject.incarnation;
   const change: Partial<LogState> = {
     ...(writerSeq === null ? {} : { writerSeq }),
     ...(closes ? { closed: true, closedBy: producer } : {}),
@@ -134,7 +134,7 @@ function appended(
  */
 function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const { view } = subject;
-  const { id, state } = subject.life;
+  const { id, state } = subject.incarnation;
   const last = remembered(tuple, subject) ?? closing(tuple, state);
   if (last !== null && tuple.epoch < last.epoch)
     return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
@@ -157,9 +157,9 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
 
 /** A producer's last batch that is not forgotten. A producer that has begun again has it after a forgotten one with a higher tuple. */
 function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
-  const { life, view } = subject;
-  let last = view.lastBatch(life.id, id);
-  while (last !== null && isForgotten(last, subject)) last = view.lastBatch(life.id, id, last.index);
+  const { incarnation, view } = subject;
+  let last = view.lastBatch(incarnation.id, id);
+  while (last !== null && isForgotten(last, subject)) last = view.lastBatch(incarnation.id, id, last.index);
   return last;
 }
 
@@ -174,27 +174,27 @@ export function predatesProducer(
   beganAt: number,
 ): boolean {
   const { producer } = command;
-  const { life, view, now } = subject;
+  const { incarnation, view, now } = subject;
   if (producer === null || producer.seq === 0 || !mayHaveForgotten(subject)) return false;
   if (command.kind === "append" && command.followsFirstBatch) return false;
   const lastAt = remembered(producer, subject)?.timestamp ?? 0;
   // The clock of an earlier leader may have been ahead.
   if (lastAt <= beganAt || lastAt > now) return false;
-  let known = view.batchStoredBy(life.id, producer.id, beganAt);
+  let known = view.batchStoredBy(incarnation.id, producer.id, beganAt);
   while (known !== null && isForgotten(known, subject))
-    known = view.batchStoredBy(life.id, producer.id, beganAt, known.index);
+    known = view.batchStoredBy(incarnation.id, producer.id, beganAt, known.index);
   return known === null;
 }
 
 /** Whether a deleted log of this name had records, or the log is old enough to have forgotten a trimmed batch. */
-function mayHaveForgotten({ life, now }: Subject): boolean {
-  const { beyond, start, earliest, createdAt } = life.state;
+function mayHaveForgotten({ incarnation, now }: Subject): boolean {
+  const { beyond, start, earliest, createdAt } = incarnation.state;
   return beyond > 0 || (earliest > start && createdAt < now - PRODUCER_MEMORY_MS);
 }
 
 /** Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at another time, or never. */
 const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
-  start + count <= subject.life.state.earliest &&
+  start + count <= subject.incarnation.state.earliest &&
   timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
 
 /** The batch that closed the log is known even if its row is gone. */
@@ -206,7 +206,7 @@ const refused = (refusal: Refusal): Outcome => ({ kind: "refused", refusal });
 export function decideTrim({ before }: TrimCommand, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
-  const { earliest } = subject.life.state;
+  const { earliest } = subject.incarnation.state;
   if (before > earliest) return change(subject, trimmed(subject, before));
   return keepsForgotten(subject) ? change(subject, { earliest }) : unchanged(subject);
 }
@@ -216,13 +216,13 @@ export function decideTrim({ before }: TrimCommand, subject: Subject): Decision 
  * whose quota is full of such rows could never append again.
  */
 export function keepsForgotten(subject: Subject): boolean {
-  const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.life.id) : null;
+  const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.incarnation.id) : null;
   return oldest !== null && isForgotten(oldest, subject);
 }
 
 export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {
-  const { life, tail } = subject;
-  const { closed, closedBy } = life.state;
+  const { incarnation, tail } = subject;
+  const { closed, closedBy } = incarnation.state;
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
   if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
   const verdict = checkProducer(producer, subject);
@@ -245,7 +245,7 @@ function isSame(a: ProducerTuple, b: ProducerTuple): boolean {
 
 /** A writer that takes over needs the position at which its token took effect, so each attempt gets the answer of the first. */
 export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
-  const { fencingToken, fencedAt, earliest, closed } = subject.life.state;
+  const { fencingToken, fencedAt, earliest, closed } = subject.incarnation.state;
   if (expected !== undefined && expected !== fencingToken)
     return refuse({ reason: "fenced", fencingToken, tail: subject.tail.seq });
   if (token !== fencingToken)
@@ -256,8 +256,8 @@ export function decideFence({ token, expected }: FenceCommand, subject: Subject)
 }
 
 export function decideRenew({ touch }: RenewCommand, subject: Subject): Decision {
-  const { life, tail, now } = subject;
-  return touch && isRenewalDue(life.state, tail, now) ? change(subject, {}) : unchanged(subject);
+  const { incarnation, tail, now } = subject;
+  return touch && isRenewalDue(incarnation.state, tail, now) ? change(subject, {}) : unchanged(subject);
 }
 
 function change(subject: Subject, state: Partial<LogState>): Decision {
@@ -266,8 +266,8 @@ function change(subject: Subject, state: Partial<LogState>): Decision {
 
 const unchanged = (subject: Subject): Decision => answer(altered(subject, {}));
 
-function altered({ life, tail }: Subject, change: Partial<LogState>): Altered {
-  return { kind: "altered", tail: tail.seq, state: { ...life.state, ...change }, duplicate: false };
+function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Altered {
+  return { kind: "altered", tail: tail.seq, state: { ...incarnation.state, ...change }, duplicate: false };
 }
 
 /** The most bytes of a joint append. It stays small, because a reader gets whole batches. */

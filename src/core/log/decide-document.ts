@@ -18,14 +18,14 @@ import {
   type DocumentEntry,
   toSeq,
 } from "./types.ts";
-import type { Life, LogView } from "./view.ts";
+import type { Incarnation, LogView } from "./view.ts";
 
 export function decideDocument(command: DocumentCommand, subject: Subject): Decision {
   const { key, value, expectedVersion } = command;
   const refusal =
     command.name === ALIASES_LOG ? aliasRefusal(key, subject.view) : sizeRefusal(value?.length ?? 0);
   if (refusal !== null) return refuse(refusal);
-  const document = subject.view.document(subject.life.id, key);
+  const document = subject.view.document(subject.incarnation.id, key);
   const version = document?.version ?? 0;
   if (expectedVersion !== null && expectedVersion !== version)
     return refuse({ reason: "version-mismatch", version });
@@ -38,7 +38,7 @@ export function decideDocument(command: DocumentCommand, subject: Subject): Deci
 
 /** Only a name that never had a log gets an alias, and only once. So all logs of a name are in one shard. */
 function aliasRefusal(name: string, view: LogView): Refusal | null {
-  if (view.life(name) !== null) return { reason: "name-taken" };
+  if (view.incarnation(name) !== null) return { reason: "name-taken" };
   const slot = aliasOf(name, view);
   return slot === null ? null : { reason: "moved", slot };
 }
@@ -54,33 +54,33 @@ export function documentEntry(subject: Subject, key: string, value: Uint8Array |
  */
 export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject): Decision {
   const { before } = command;
-  const { life, view } = subject;
+  const { incarnation, view } = subject;
   const { seq: tail } = subject.tail;
-  const { earliest, start, fork, restored } = life.state;
+  const { earliest, start, fork, restored } = incarnation.state;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
-  const present = appSnapshotOf(life.id, view);
+  const present = appSnapshotOf(incarnation.id, view);
   if (present !== null && present.before >= before)
     return answer({ kind: "snapshot", before: present.before, stored: false });
-  // A name's new life begins at the old life's tail. A snapshot at that position has the state of the old life.
-  const isOfOldLife = before === start && start > 0 && fork === null && restored === null;
-  if (before < earliest || isOfOldLife) return refuse({ reason: "trimmed", earliest, tail });
+  // A name's new incarnation begins at the old incarnation's tail. A snapshot at that position has the state of the old incarnation.
+  const isOfEarlier = before === start && start > 0 && fork === null && restored === null;
+  if (before < earliest || isOfEarlier) return refuse({ reason: "trimmed", earliest, tail });
   const entry = documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));
   return propose(entry, () => ({ kind: "snapshot", before, stored: true }));
 }
 
 /** When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command must not undo that. */
-export function appSnapshotDeletedAt({ id }: Life, view: LogView): number {
+export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
   return view.document(id, APP_SNAPSHOT_KEY) === null ? view.documentChangedAt(id, APP_SNAPSHOT_KEY) : 0;
 }
 
 export function decideConsumer(command: ConsumerCommand, subject: Subject): Decision {
   const key = consumerKey(command.consumer);
-  const document = subject.view.document(subject.life.id, key);
+  const document = subject.view.document(subject.incarnation.id, key);
   const consumer = document === null ? null : consumerIn(document);
   if (changesNothing(command, consumer)) return answer({ kind: "consumer", consumer });
   const refusal = consumerRefusal(command, consumer, subject);
   if (refusal !== null) return refuse(refusal);
-  const { earliest } = subject.life.state;
+  const { earliest } = subject.incarnation.state;
   const position = toSeq(command.position ?? consumer?.position ?? earliest);
   const next = { position, lease: nextLease(command, consumer, subject.now) };
   return propose(documentEntry(subject, key, encodeConsumer(next)), (index) => ({
@@ -95,7 +95,7 @@ export function decideConsumer(command: ConsumerCommand, subject: Subject): Deci
  */
 export function consumerChangedAt(
   { consumer: name, expectedVersion, holder, position, leaseMs }: ConsumerCommand,
-  { id }: Life,
+  { id }: Incarnation,
   view: LogView,
   now: number,
 ): number {

@@ -13,7 +13,7 @@ import {
 } from "./decision.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./documents.ts";
 import type { Refusal } from "./outcome.ts";
-import { type Home, holds, slotOfLife, slotToStore } from "./slot.ts";
+import { type Home, holds, slotOfLog, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type AppSnapshotStep,
@@ -29,23 +29,24 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
-/** Decides a step of a restore. It touches no other life of the same name. */
+/** Decides a step of a restore. It touches no other incarnation of the same name. */
 export function decideRestore(command: RestoreCommand, view: LogView, now: number, home: Home): Decision {
   const { name, from, step } = command;
-  const life = view.life(name);
-  const isOurs = life?.state.restored?.from === from;
+  const incarnation = view.incarnation(name);
+  const isOurs = incarnation?.state.restored?.from === from;
   // If the log was deleted before it was whole, its restore begins again.
-  const isThere = isOurs && !(life.deleted && isIncomplete(life));
+  const isThere = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
   if (!isThere)
     return step.kind === "begin"
       ? begin(command, step, view, now, home)
       : refuse({ reason: "log-not-found" });
-  const tail = view.tail(life.id);
-  if (step.kind === "begin" || !isIncomplete(life)) return progress(tail.seq, !isIncomplete(life));
+  const tail = view.tail(incarnation.id);
+  if (step.kind === "begin" || !isIncomplete(incarnation))
+    return progress(tail.seq, !isIncomplete(incarnation));
   // The entries get the times of the records, not the current time. So later records can keep their own times.
-  const subject = { life, tail, view, now: tail.timestamp };
+  const subject = { incarnation, tail, view, now: tail.timestamp };
   switch (step.kind) {
     case "batch":
       return append(step, subject);
@@ -73,7 +74,7 @@ function begin(
   now: number,
   home: Home,
 ): Decision {
-  const newest = view.life(name);
+  const newest = view.incarnation(name);
   if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
@@ -85,7 +86,7 @@ function begin(
     beyond,
     ...settings,
     restored: { from, denseFrom: start, until: null },
-    changedAt: { life: now, fencingToken: now, settings: now },
+    changedAt: { incarnation: now, fencingToken: now, settings: now },
   };
   const state =
     step.fork === null ? { ...own, ...slotToStore(name, home) } : forked(own, step.fork, from, view, home);
@@ -102,7 +103,7 @@ function forked(
   view: LogView,
   { slots }: Home,
 ): LogState | Refusal {
-  const source: Life | null = view.life(fork.sourceName);
+  const source: Incarnation | null = view.incarnation(fork.sourceName);
   if (source === null || source.deleted || !holds(slots, source) || source.state.restored?.from !== from)
     return { reason: "source-not-found" };
   const { seq: tail } = view.tail(source.id);
@@ -113,19 +114,19 @@ function forked(
     ...own,
     earliest,
     restored: { from, denseFrom, until: null },
-    fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLife(source) },
+    fork: { ...fork, source: source.id, lineage: lineageOf(source, own.start), slot: slotOfLog(source) },
   };
 }
 
 function append(step: BatchStep, subject: Subject): Decision {
   const { start, count, records, producer, timestamp } = step;
-  const { life, tail, view } = subject;
+  const { incarnation, tail, view } = subject;
   const end = toSeq(start + count);
   if (end <= tail.seq) return progress(tail.seq);
   const tooLarge = batchRefusal(step);
   if (tooLarge !== null) return refuse(tooLarge);
   if (start !== tail.seq) return refuse(elsewhere(start, subject));
-  const last = producer && view.lastBatch(life.id, producer.id);
+  const last = producer && view.lastBatch(incarnation.id, producer.id);
   if (producer && last && !isAfter(producer, last)) {
     const expectedSeq = last.seq + 1;
     return refuse({
@@ -142,14 +143,14 @@ function append(step: BatchStep, subject: Subject): Decision {
 }
 
 /** The change of the state if there are no records up to `to`. */
-function gap(to: Seq, { life, tail }: Subject): Partial<LogState> {
-  const { restored } = life.state;
+function gap(to: Seq, { incarnation, tail }: Subject): Partial<LogState> {
+  const { restored } = incarnation.state;
   return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
 }
 
 /** The refusal for a step that does not continue where the log ends. */
-function elsewhere(expectedSeq: Seq, { life, tail }: Subject): Refusal {
-  const { fencingToken } = life.state;
+function elsewhere(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal {
+  const { fencingToken } = incarnation.state;
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
 
@@ -176,9 +177,9 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {
-  const { life, tail } = subject;
+  const { incarnation, tail } = subject;
   if (end !== tail.seq) return refuse(elsewhere(end, subject));
-  const { restored, earliest: first } = life.state;
+  const { restored, earliest: first } = incarnation.state;
   const { earliest, ...rest } = state;
   if (earliest > tail.seq) return refuse({ reason: "beyond-tail", tail: tail.seq });
   const denseFrom = restored?.denseFrom ?? first;
@@ -187,11 +188,11 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
     ...rest,
     ...(earliest > first ? trimmed(subject, earliest) : {}),
     restored: restored && { ...restored, denseFrom: null, until: tail.seq },
-    changedAt: life.state.changedAt,
+    changedAt: incarnation.state.changedAt,
   };
   if (deleted) {
-    const last = { ...life, state: { ...life.state, ...change } };
-    return proposed(deletion({ ...subject, life: last }), tail.seq, true);
+    const last = { ...incarnation, state: { ...incarnation.state, ...change } };
+    return proposed(deletion({ ...subject, incarnation: last }), tail.seq, true);
   }
   return proposed({ ...alteration(subject, change), producer }, tail.seq, true);
 }

@@ -29,7 +29,7 @@ import {
 } from "./decision.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { everywhere, type Home, holds, movedTo, slotOfLife, slotToStore } from "./slot.ts";
+import { everywhere, type Home, holds, movedTo, slotOfLog, slotToStore } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
 import {
   type Command,
@@ -42,7 +42,7 @@ import {
   type Settings,
   toSeq,
 } from "./types.ts";
-import { isHeld, type Life, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /**
  * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
@@ -71,26 +71,30 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
 
 /** Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is now. */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
-  // It is never too late to delete an expired log. The steps of a restore name the life that they are for.
+  // It is never too late to delete an expired log. The steps of a restore name the incarnation that they are for.
   if (beganAt >= now || command.kind === "renew") return false;
-  const life = view.life(command.name);
-  if (life === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
-  // First appends race each other. The name had no earlier life, so the losers were meant for this one too.
-  if (life.state.isAutoCreated && mayAutoCreate(command)) return false;
+  const incarnation = view.incarnation(command.name);
+  if (incarnation === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
+  // First appends race each other. The name had no earlier incarnation, so the losers were meant for this one too.
+  if (incarnation.state.isAutoCreated && mayAutoCreate(command)) return false;
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
-  if (command.kind === "document" && isNewer(view.documentChangedAt(life.id, command.key))) return true;
-  // The logs of the tenants and of the aliases have only one life.
+  if (command.kind === "document" && isNewer(view.documentChangedAt(incarnation.id, command.key)))
+    return true;
+  // The logs of the tenants and of the aliases have only one incarnation.
   if (command.kind === "document" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
-  const { changedAt } = life.state;
-  const times = [changedAt.life];
+  const { changedAt } = incarnation.state;
+  const times = [changedAt.incarnation];
   if (command.kind === "fence") times.push(changedAt.fencingToken);
   if (command.kind === "create") times.push(changedAt.settings);
-  if (command.kind === "consumer") times.push(consumerChangedAt(command, life, view, now));
-  if (command.kind === "snapshot") times.push(appSnapshotDeletedAt(life, view));
+  if (command.kind === "consumer") times.push(consumerChangedAt(command, incarnation, view, now));
+  if (command.kind === "snapshot") times.push(appSnapshotDeletedAt(incarnation, view));
   if (times.some(isNewer)) return true;
   const isOfProducer = "producer" in command && command.producer !== null;
-  return isOfProducer && predatesProducer(command, { life, tail: view.tail(life.id), view, now }, beganAt);
+  return (
+    isOfProducer &&
+    predatesProducer(command, { incarnation, tail: view.tail(incarnation.id), view, now }, beganAt)
+  );
 }
 
 /** The times of `decide`. */
@@ -101,15 +105,15 @@ interface Times {
 
 function decideAtOnce(command: Command, view: LogView, times: Times, home: Home): Decision {
   const { now } = times;
-  const life = view.life(command.name);
-  const slot = movedTo(command.name, life, view, home.slots);
+  const incarnation = view.incarnation(command.name);
+  const slot = movedTo(command.name, incarnation, view, home.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
-  if (command.kind === "create") return decideCreate(command, life, view, times, home);
+  if (command.kind === "create") return decideCreate(command, incarnation, view, times, home);
   if (command.kind === "restore") return decideRestore(command, view, now, home);
-  if (life === null) return decideNewName(command, now, home);
-  const subject = { life, tail: view.tail(life.id), view, now };
-  if (life.deleted) return refuse(absence(subject));
-  if (!isExpired(life.state, subject.tail, now)) return decideOn(command, subject);
+  if (incarnation === null) return decideNewName(command, now, home);
+  const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
+  if (incarnation.deleted) return refuse(absence(subject));
+  if (!isExpired(incarnation.state, subject.tail, now)) return decideOn(command, subject);
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
 }
 
@@ -119,7 +123,7 @@ function decideNewName(command: Command, now: number, home: Home): Decision {
 }
 
 function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: Subject): Decision {
-  if (isIncomplete(subject.life) && command.kind !== "delete" && command.kind !== "renew")
+  if (isIncomplete(subject.incarnation) && command.kind !== "delete" && command.kind !== "renew")
     return refuse({ reason: "log-incomplete" });
   switch (command.kind) {
     case "append":
@@ -144,8 +148,8 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
 }
 
 /** The refusal for a log that is over. It depends on whether forks still read the log. */
-function absence({ life, view }: Subject): Refusal {
-  return isHeld(life.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
+function absence({ incarnation, view }: Subject): Refusal {
+  return isHeld(incarnation.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
 }
 
 /** The log's time is over by the leader's clock. A deletion makes that true for all nodes. */
@@ -156,7 +160,7 @@ function expire(subject: Subject): Decision {
 
 function decideCreate(
   command: CreateCommand,
-  newest: Life | null,
+  newest: Incarnation | null,
   view: LogView,
   times: Times,
   home: Home,
@@ -169,8 +173,8 @@ function decideCreate(
   const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
   const beyond = toSeq(before);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, home });
-  // A new life continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
-  // depend on the old lives: an earlier clock may have been wrong.
+  // A new incarnation continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
+  // depend on the old incarnations: an earlier clock may have been wrong.
   return begin(command, {
     ...plainState(beyond, now),
     ...command.settings,
@@ -180,13 +184,13 @@ function decideCreate(
 
 function decideExisting(
   command: CreateCommand,
-  life: Life,
+  incarnation: Incarnation,
   view: LogView,
   { now, beganAt }: Times,
 ): Decision {
-  if (isIncomplete(life)) return refuse({ reason: "log-incomplete" });
-  const { state } = life;
-  const tail = view.tail(life.id);
+  if (isIncomplete(incarnation)) return refuse({ reason: "log-incomplete" });
+  const { state } = incarnation;
+  const tail = view.tail(incarnation.id);
   const end = { tail: tail.seq, bytes: tail.bytes - state.trimmedBytes, timestamp: tail.timestamp };
   const there = { kind: "created", fresh: false, ...end, state } as const;
   if (command.existing === "keep") return answer(there);
@@ -197,7 +201,7 @@ function decideExisting(
   // still hangs could make the log public, or trim it.
   const isAsItIs = command.sets.every((name) => isSame(command.settings[name], state[name]));
   if (isAsItIs && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
-  const entry = alteration({ life, tail, view, now }, change);
+  const entry = alteration({ incarnation, tail, view, now }, change);
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
@@ -239,7 +243,7 @@ function decideFork(
   view: LogView,
   { now, beyond, home }: { readonly now: number; readonly beyond: Seq; readonly home: Home },
 ): Decision {
-  const source = view.life(asked.sourceName);
+  const source = view.incarnation(asked.sourceName);
   if (source === null || !holds(home.slots, source)) return refuse({ reason: "source-not-found" });
   if (isOver(source, view, now))
     return refuse({ reason: isHeld(source.id, view) ? "source-gone" : "source-not-found" });
@@ -249,7 +253,7 @@ function decideFork(
   const at = toSeq(asked.at ?? anchor);
   const lineage = lineageOf(source, at);
   const settings = inheriting(command.settings, source.state);
-  const refusal = forkRefusal(source, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
+  const refusal = forkRefusal(source.state.earliest, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
   if (refusal !== null) return refuse(refusal);
   // Records that the source has inherited may have no media type.
   const { contentType } = command.batch === null ? settings : command.settings;
@@ -257,13 +261,13 @@ function decideFork(
     return refuse({ reason: "content-type-mismatch", contentType: source.state.contentType });
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
-  const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLife(source) };
+  const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
   // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this leader's clock.
   const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
 }
 
-function forkRefusal({ state: { earliest } }: Life, tail: Seq, first: number, last: number): Refusal | null {
+function forkRefusal(earliest: Seq, tail: Seq, first: number, last: number): Refusal | null {
   if (last > tail) return { reason: "beyond-tail", tail };
   return first < earliest ? { reason: "trimmed", earliest, tail } : null;
 }

@@ -11,7 +11,7 @@ import {
   type LogState,
   toSeq,
 } from "./types.ts";
-import type { Life, LogView, Tail } from "./view.ts";
+import type { Incarnation, LogView, Tail } from "./view.ts";
 
 /**
  * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only once all of them are
@@ -55,19 +55,19 @@ export const batchRefusal = (batch: Batch | null): Refusal | null => sizeRefusal
 
 /** What a decision is about: a log that exists, its tail, and the leader's clock, ms since the epoch. */
 export interface Subject {
-  readonly life: Life;
+  readonly incarnation: Incarnation;
   readonly tail: Tail;
   readonly view: LogView;
   readonly now: number;
 }
 
 /** The fields that all entries of a log have. */
-export function entryBase({ life, tail, now }: Subject) {
-  return { log: life.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
+export function entryBase({ incarnation, tail, now }: Subject) {
+  return { log: incarnation.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
 }
 
 export function alteration(subject: Subject, change: Partial<LogState>): AlterEntry {
-  const { name, state } = subject.life;
+  const { name, state } = subject.incarnation;
   const trims = change.earliest !== undefined;
   const none = { batch: null, producer: null };
   const changed = { ...state, changedAt: timesAfter(change, subject), ...change };
@@ -77,16 +77,16 @@ export function alteration(subject: Subject, change: Partial<LogState>): AlterEn
   return { kind: "alter", name, trims, state: changed, ...none, ...entryBase(subject) };
 }
 
-function timesAfter(change: Partial<LogState>, { life, now }: Subject): ChangeTimes {
+function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): ChangeTimes {
   return {
-    ...life.state.changedAt,
+    ...incarnation.state.changedAt,
     ...(change.fencingToken !== undefined && { fencingToken: now }),
     ...((change.retention ?? change.archive ?? change.isPublic) !== undefined && { settings: now }),
   };
 }
 
 /** The change of the state if the records before `before` are trimmed. */
-export function trimmed({ life: { id, state }, view }: Subject, before: number): Partial<LogState> {
+export function trimmed({ incarnation: { id, state }, view }: Subject, before: number): Partial<LogState> {
   let whole = view.batchAt(id, before - 1);
   // One step back may not be enough: a batch of a volume can still have its row, and the batches before it none.
   while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
@@ -94,7 +94,7 @@ export function trimmed({ life: { id, state }, view }: Subject, before: number):
 }
 
 export function deletion(subject: Subject): DeleteEntry {
-  const { name, state } = subject.life;
-  const changedAt = { ...state.changedAt, life: subject.now };
+  const { name, state } = subject.incarnation;
+  const changedAt = { ...state.changedAt, incarnation: subject.now };
   return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };
 }

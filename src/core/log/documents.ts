@@ -53,7 +53,7 @@ export interface StoredAppSnapshot extends AppSnapshot {
   readonly timestamp: number;
 }
 
-/** The snapshot of a life; null if it has none. A fork does not have its source's snapshot. */
+/** The snapshot of an incarnation; null if it has none. A fork does not have its source's snapshot. */
 export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | null {
   const document = view.document(log, APP_SNAPSHOT_KEY);
   return document && { ...decodeAppSnapshot(document.value), timestamp: document.timestamp };
@@ -116,10 +116,10 @@ export const decodeLimits = (value: Uint8Array): Limits => limitsCodec.read(unpa
 
 /** The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of `acme/`. */
 export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {
-  const life = tenant === "" ? null : view.life(TENANTS_LOG);
-  if (life === null) return [];
+  const incarnation = tenant === "" ? null : view.incarnation(TENANTS_LOG);
+  if (incarnation === null) return [];
   return Array.from(tenant, (_, at) => tenant.slice(0, at + 1)).flatMap((prefix) => {
-    const document = view.document(life.id, prefix);
+    const document = view.document(incarnation.id, prefix);
     const limits = document === null ? noLimits : decodeLimits(document.value);
     return hasLimits(limits) ? { prefix, ...limits } : [];
   });

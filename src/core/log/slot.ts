@@ -3,7 +3,7 @@ import type { Identity } from "../raft/configuration.ts";
 import { ALIASES_LOG, systemLogs } from "./limits.ts";
 import { pack, toNatural, unpack } from "./packed.ts";
 import type { DocumentCommand } from "./types.ts";
-import type { Life, LogView } from "./view.ts";
+import type { Incarnation, LogView } from "./view.ts";
 
 /** The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots (decision 23). */
 export const SLOTS = 0x1_0000;
@@ -21,7 +21,7 @@ export function slotOf(name: string): number {
  * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. System
  * logs have slot 0, which never moves.
  */
-export const slotOfLife = ({ name, state }: Pick<Life, "name" | "state">): number =>
+export const slotOfLog = ({ name, state }: Pick<Incarnation, "name" | "state">): number =>
   state.fork?.slot ?? state.slot ?? (systemLogs.includes(name) ? 0 : slotOf(name));
 
 /**
@@ -60,8 +60,8 @@ export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
   until - from >= (1.5 * SLOTS) / shards;
 
 /** Whether a log belongs to the shard with these slots. Each shard has its own system logs. */
-export const holds = (slots: Slots, life: Pick<Life, "name" | "state">): boolean =>
-  isWhole(slots) || systemLogs.includes(life.name) || hasSlot(slots, slotOfLife(life));
+export const holds = (slots: Slots, log: Pick<Incarnation, "name" | "state">): boolean =>
+  isWhole(slots) || systemLogs.includes(log.name) || hasSlot(slots, slotOfLog(log));
 
 /** Where a command is decided. */
 export interface Home {
@@ -75,7 +75,7 @@ export interface Home {
 export const everywhere: Home = { slots: allSlots };
 
 /** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another shard. */
-export function slotToStore(name: string, { slots, slot }: Home): Pick<Life["state"], "slot"> {
+export function slotToStore(name: string, { slots, slot }: Home): Pick<Incarnation["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
@@ -112,17 +112,22 @@ export function aliasCommand(name: string, slot: number): DocumentCommand {
 
 /** The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws `CodecError`. */
 export function aliasOf(name: string, view: LogView): number | null {
-  const aliases = view.life(ALIASES_LOG);
+  const aliases = view.incarnation(ALIASES_LOG);
   const alias = aliases && view.document(aliases.id, name);
   return alias && toNatural(unpack(alias.value)[0]);
 }
 
 /**
- * The slot at which to look for a name, if another shard has it; else null. `life` is the name's newest life in this shard. After
+ * The slot at which to look for a name, if another shard has it; else null. `newest` is the name's newest incarnation in this shard. After
  * a split it may belong to the other half, which then knows where the name has gone since.
  */
-export function movedTo(name: string, life: Life | null, view: LogView, slots: Slots): number | null {
-  if (life !== null) return holds(slots, life) ? null : slotOfLife(life);
+export function movedTo(
+  name: string,
+  newest: Incarnation | null,
+  view: LogView,
+  slots: Slots,
+): number | null {
+  if (newest !== null) return holds(slots, newest) ? null : slotOfLog(newest);
   const alias = aliasOf(name, view);
   return alias === null || hasSlot(slots, alias) ? null : alias;
 }

@@ -48,7 +48,7 @@ const stateCodec = tuple<StoredState>({
   restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), until: nullable(toPosition) })),
   archived: toPosition,
   archive: tuple({ afterBytes: bound, afterAgeMs: bound }),
-  changedAt: nullable(tuple({ life: toNatural, fencingToken: toNatural, settings: toNatural })),
+  changedAt: nullable(tuple({ incarnation: toNatural, fencingToken: toNatural, settings: toNatural })),
 });
 
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
@@ -75,5 +75,7 @@ export function decodeLogState(bytes: Uint8Array): LogState {
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
   const { createdAt: at, changedAt } = state;
-  return Object.assign(state, { changedAt: changedAt ?? { life: at, fencingToken: at, settings: at } });
+  return Object.assign(state, {
+    changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },
+  });
 }

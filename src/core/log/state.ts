@@ -9,7 +9,7 @@ import type {
   Seq,
   Settings,
 } from "./types.ts";
-import type { Life, LogView, Tail } from "./view.ts";
+import type { Incarnation, LogView, Tail } from "./view.ts";
 
 export const keepAll: Retention = { ageMs: null, bytes: null, records: null };
 
@@ -44,7 +44,7 @@ export function plainState(start: Seq, createdAt: number): LogState {
     writerSeq: null,
     fork: null,
     restored: null,
-    changedAt: { life: createdAt, fencingToken: createdAt, settings: createdAt },
+    changedAt: { incarnation: createdAt, fencingToken: createdAt, settings: createdAt },
   };
 }
 
@@ -65,13 +65,13 @@ export function isExpired({ ttlSeconds, expiresAt }: Settings, { timestamp }: Ta
   return ttlSeconds !== null && now - timestamp >= ttlSeconds * 1_000 * (1 + renewalShare);
 }
 
-/** Whether the newest life of a name is over: it was deleted, or its time is over. */
-export function isOver(life: Life, view: LogView, now: number): boolean {
-  return life.deleted || isExpired(life.state, view.tail(life.id), now);
+/** Whether the newest incarnation of a name is over: it was deleted, or its time is over. */
+export function isOver(incarnation: Incarnation, view: LogView, now: number): boolean {
+  return incarnation.deleted || isExpired(incarnation.state, view.tail(incarnation.id), now);
 }
 
-/** Whether a life is still being restored. */
-export function isIncomplete({ state: { restored } }: Pick<Life, "state">): boolean {
+/** Whether an incarnation is still being restored. */
+export function isIncomplete({ state: { restored } }: Pick<Incarnation, "state">): boolean {
   return restored !== null && restored.denseFrom !== null;
 }
 
@@ -122,7 +122,7 @@ export function mayAutoCreate(command: Command): boolean {
  * retry is a new request, so nothing could tell that retry from a first attempt.
  */
 export const autoCreates = (command: Command, view: LogView): boolean =>
-  mayAutoCreate(command) && view.life(command.name) === null;
+  mayAutoCreate(command) && view.incarnation(command.name) === null;
 
 /** The name of the source, if the command begins a fork. */
 export function sourceOf(command: Command): string | undefined {

@@ -6,10 +6,10 @@ import type { BatchMark, LogView } from "./view.ts";
 
 /** The entry that ends a log whose time is over, or trims its oldest records; null: nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
-  const { life, tail, now } = subject;
-  if (isExpired(life.state, tail, now)) return deletion(subject);
+  const { incarnation, tail, now } = subject;
+  if (isExpired(incarnation.state, tail, now)) return deletion(subject);
   const earliest = firstRetained(subject);
-  if (earliest <= life.state.earliest) return trimOfProducers(subject);
+  if (earliest <= incarnation.state.earliest) return trimOfProducers(subject);
   // Retention does not count as a use of the log, so its time to live keeps running.
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
 }
@@ -19,16 +19,16 @@ const quietMs = 3_600_000;
 
 /** See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log ends if it is not used. */
 function trimOfProducers(subject: Subject): LogEntry | null {
-  const { earliest, ttlSeconds } = subject.life.state;
+  const { earliest, ttlSeconds } = subject.incarnation.state;
   const isDue = ttlSeconds === null && subject.now - subject.tail.timestamp > quietMs;
   return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 
 /** The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if enough is left. */
 function firstRetained(subject: Subject): Seq {
-  const { life, tail, now } = subject;
-  const { ageMs, bytes, records } = life.state.retention;
-  const bounds: number[] = [life.state.earliest];
+  const { incarnation, tail, now } = subject;
+  const { ageMs, bytes, records } = incarnation.state.retention;
+  const bounds: number[] = [incarnation.state.earliest];
   if (records !== null) bounds.push(tail.seq - records);
   if (ageMs !== null) bounds.push(firstNot(subject, ({ timestamp }) => timestamp < now - ageMs));
   if (bytes !== null) bounds.push(firstNot(subject, (batch) => batch.bytes <= tail.bytes - bytes));
@@ -39,17 +39,17 @@ function firstRetained(subject: Subject): Seq {
  * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed together with its
  * own first batch.
  */
-function firstNot({ life, tail, view }: Subject, isBefore: (batch: BatchMark) => boolean): Seq {
-  const { start, earliest } = life.state;
+function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchMark) => boolean): Seq {
+  const { start, earliest } = incarnation.state;
   const from = Math.max(start, earliest);
   // Usually even the oldest batch stays. Checking that first reads only one row.
-  const oldest = from < tail.seq ? view.batchAt(life.id, from) : null;
+  const oldest = from < tail.seq ? view.batchAt(incarnation.id, from) : null;
   if (oldest !== null && !isBefore(oldest)) return earliest;
-  const first = seek({ log: life.id, from, until: tail.seq }, view, isBefore);
+  const first = seek({ log: incarnation.id, from, until: tail.seq }, view, isBefore);
   return first > from ? first : earliest;
 }
 
-/** Records of one life, `until` exclusive. */
+/** Records of one incarnation, `until` exclusive. */
 export interface Span {
   readonly log: LogId;
   readonly from: number;

@@ -8,7 +8,7 @@ export type Seq = number & { readonly [seqBrand]: true };
 /** Names `value` as a sequence number. */
 export const toSeq = (value: number): Seq => value as Seq;
 
-/** One life of a named log: the Raft index of the entry that created it. */
+/** One incarnation of a named log: the Raft index of the entry that created it. */
 export type LogId = Index;
 
 /** Exactly-once appends: `seq` counts a producer's batches from 0 within an epoch. */
@@ -48,17 +48,17 @@ export interface ArchiveRule {
   readonly afterAgeMs: number | null;
 }
 
-/** The state of a life of a log, without its records. An entry that changes the state contains the whole state. */
+/** The state of an incarnation of a log, without its records. An entry that changes the state contains the whole state. */
 export interface LogState extends Settings {
-  /** The first sequence number of this life. For a fork: the number of the first record that it does not inherit. */
+  /** The first sequence number of this incarnation. For a fork: the number of the first record that it does not inherit. */
   readonly start: Seq;
-  /** No earlier life of the name had a record at or beyond this number. */
+  /** No earlier incarnation of the name had a record at or beyond this number. */
   readonly beyond: Seq;
   /** When it was created, ms since the epoch. */
   readonly createdAt: number;
   /** Records before this one are trimmed. */
   readonly earliest: Seq;
-  /** Bytes of the batches of this life that are wholly trimmed. */
+  /** Bytes of the batches of this incarnation that are wholly trimmed. */
   readonly trimmedBytes: number;
   /** Its records before this one are in volumes, unless they were trimmed. */
   readonly archived: Seq;
@@ -78,7 +78,7 @@ export interface LogState extends Settings {
   readonly slot?: number;
   /** Absent if no fence has changed the token since the log was created or restored. */
   readonly fencedAt?: FencedAt;
-  /** An append has created this life, so its name had no earlier one. */
+  /** An append has created this incarnation, so its name had no earlier one. */
   readonly isAutoCreated?: true;
 }
 
@@ -91,8 +91,8 @@ export interface FencedAt {
 
 /** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
 export interface ChangeTimes {
-  /** When this life of the log began or ended. */
-  readonly life: number;
+  /** When this incarnation of the log began or ended. */
+  readonly incarnation: number;
   readonly fencingToken: number;
   /** `retention`, `archive` and `isPublic`. */
   readonly settings: number;
@@ -341,7 +341,7 @@ export interface FinishStep {
   readonly timestamp: number;
   /** The batch without records that closed the log; null if none did. */
   readonly producer: ProducerTuple | null;
-  /** The log was deleted. Only its name and its end are left, so that the next life continues at that end. */
+  /** The log was deleted. Only its name and its end are left, so that the next incarnation continues at that end. */
   readonly deleted: boolean;
 }
 
@@ -370,11 +370,11 @@ interface EntryBase {
   readonly timestamp: number;
   /** The log's tail before this entry. */
   readonly start: Seq;
-  /** Bytes of all batches of this life before this entry. */
+  /** Bytes of all batches of this incarnation before this entry. */
   readonly bytes: number;
 }
 
-/** Begins a life of a log. The life's id is this entry's Raft index. `start` continues where an earlier life ended. */
+/** Begins an incarnation of a log. The incarnation's id is this entry's Raft index. `start` continues where an earlier incarnation ended. */
 export interface CreateEntry extends EntryBase {
   readonly kind: "create";
   readonly name: string;
@@ -435,7 +435,7 @@ export interface Volume {
   readonly term: Term;
   readonly from: Seq;
   readonly until: Seq;
-  /** Bytes of this life's batches up to the volume's end. */
+  /** Bytes of this incarnation's batches up to the volume's end. */
   readonly bytes: number;
   /** The timestamp of its last batch. */
   readonly timestamp: number;

@@ -1,8 +1,8 @@
 import type { Index, Term } from "../raft/types.ts";
 import { type Ancestor, type LogId, type LogState, type Seq, toSeq, type Volume } from "./types.ts";
 
-/** A life: one incarnation of a log's name. */
-export interface Life {
+/** One log under a name, from its creation to its deletion. Using the name again begins a new incarnation. */
+export interface Incarnation {
   readonly id: LogId;
   readonly name: string;
   /** Whether it has been deleted since. */
@@ -35,7 +35,7 @@ export interface BatchMark {
   readonly start: Seq;
   readonly count: number;
   readonly timestamp: number;
-  /** Bytes of this life's batches up to this one's end. */
+  /** Bytes of this incarnation's batches up to this one's end. */
   readonly bytes: number;
 }
 
@@ -50,17 +50,17 @@ export interface Document {
 
 /** The state of all logs after a prefix of the Raft log, read from its rows. */
 export interface LogView {
-  /** The newest life of `name`, deleted or not; null if there never was one. */
-  life(name: string): Life | null;
-  /** The life with this id; null if no rows of it are left. */
-  lifeOf(log: LogId): Life | null;
-  /** The lives that were forked from this one. Deleted ones that no fork needs may be missing. */
+  /** The newest incarnation of `name`, deleted or not; null if there never was one. */
+  incarnation(name: string): Incarnation | null;
+  /** The incarnation with this id; null if no rows of it are left. */
+  incarnationOf(log: LogId): Incarnation | null;
+  /** The incarnations that were forked from this one. Deleted ones that no fork needs may be missing. */
   forksOf(log: LogId): readonly LogId[];
   /** The end of a log, deleted or not. */
   tail(log: LogId): Tail;
-  /** The batch of this life that holds a record; null if there is none. */
+  /** The batch of this incarnation that holds a record; null if there is none. */
   batchAt(log: LogId, seq: number): BatchMark | null;
-  /** At most `limit` volumes of this life, in order. They begin with the first volume that ends after record `from`. */
+  /** At most `limit` volumes of this incarnation, in order. They begin with the first volume that ends after record `from`. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
@@ -68,7 +68,7 @@ export interface LogView {
   batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null;
   /** The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers again. */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
-  /** The oldest batch of a life that has a row, if that row is kept only for its producer. Nodes can differ in this. */
+  /** The oldest batch of an incarnation that has a row, if that row is kept only for its producer. Nodes can differ in this. */
   oldestTombstone(log: LogId): ProducerBatch | null;
   document(log: LogId, key: string): Document | null;
   /** When a document was last set or removed, ms since the epoch; 0: never. */
@@ -77,16 +77,17 @@ export interface LogView {
 
 /** Whether living forks, or forks of forks, still read from this log. For `known`, see `firstNeeded`. */
 export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
-  const holds = (fork: LogId): boolean => presentLife(fork, view) !== null || isHeld(fork, view, known);
+  const holds = (fork: LogId): boolean =>
+    presentIncarnation(fork, view) !== null || isHeld(fork, view, known);
   const held = known.get(log) ?? view.forksOf(log).some(holds);
   known.set(log, held);
   return held;
 }
 
-/** Null for a life that is over: it was deleted, or its name has another life. */
-export function presentLife(log: LogId, view: LogView): Life | null {
-  const life = view.lifeOf(log);
-  return life !== null && !life.deleted && view.life(life.name)?.id === log ? life : null;
+/** Null for an incarnation that is over: it was deleted, or its name has another incarnation. */
+export function presentIncarnation(log: LogId, view: LogView): Incarnation | null {
+  const found = view.incarnationOf(log);
+  return found !== null && !found.deleted && view.incarnation(found.name)?.id === log ? found : null;
 }
 
 /** The first record that a log's own readers get. During a restore, the log begins after its last gap. */
@@ -104,13 +105,13 @@ export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, nu
 }
 
 function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): number {
-  const life = presentLife(log, view);
-  const own = life === null ? Number.POSITIVE_INFINITY : firstReadable(life.state);
+  const incarnation = presentIncarnation(log, view);
+  const own = incarnation === null ? Number.POSITIVE_INFINITY : firstReadable(incarnation.state);
   if (own === 0) return own;
   const forks = view.forksOf(log).map((fork) => {
     const first = firstNeeded(fork, view, known);
     // A fork does not read its own records from its source.
-    return first < (view.lifeOf(fork)?.state.start ?? 0) ? first : Number.POSITIVE_INFINITY;
+    return first < (view.incarnationOf(fork)?.state.start ?? 0) ? first : Number.POSITIVE_INFINITY;
   });
   return forks.reduce((first, needed) => Math.min(first, needed), own);
 }
@@ -119,7 +120,7 @@ function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): numbe
  * The logs that hold the records before `at`, for a fork of `source` that begins there. It lists all ancestors, even if they
  * hold no such records, so that its length is the depth of the fork.
  */
-export function lineageOf({ id, state }: Life, at: Seq): readonly Ancestor[] {
+export function lineageOf({ id, state }: Incarnation, at: Seq): readonly Ancestor[] {
   const inherited = state.fork?.lineage ?? [];
   const clipped = inherited.map(({ log, until }) => ({ log, until: toSeq(Math.min(until, at)) }));
   return [...clipped, { log: id, until: at }];

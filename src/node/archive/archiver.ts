@@ -1,7 +1,7 @@
 import { archival, nameOf, nextVolume } from "../../core/log/archive.ts";
 import { concat } from "../../core/log/bytes.ts";
 import { encodePart, isIntactPart } from "../../core/log/entry-codec.ts";
-import { holds, slotOfLife } from "../../core/log/slot.ts";
+import { holds, slotOfLog } from "../../core/log/slot.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type LogEntry, type LogId, toSeq, type Volume, type VolumePart } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
@@ -102,18 +102,18 @@ export class Archiver {
     const { changed, turns } = this.#looks.next(upTo);
     const range = { prefix: "", after: this.#after, limit: turns, upTo };
     const names = this.#parts.storage.names(range);
-    for (const name of [...changed.map((life) => life.name), ...names])
+    for (const name of [...changed.map((incarnation) => incarnation.name), ...names])
       if (this.#spanOf(name, view) !== null) this.#due.add(name);
     this.#after = names.length < turns ? null : (names.at(-1) ?? null);
   }
 
   #spanOf(name: string, view: LogView): Due | null {
-    const life = view.life(name);
+    const log = view.incarnation(name);
     const { raft, splits } = this.#parts;
-    if (life === null || life.deleted || !holds(splits.slotsAt(raft.state.lastIndex), life)) return null;
-    const subject = { life, tail: view.tail(life.id), view, now: this.#parts.host.now() };
+    if (log === null || log.deleted || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
+    const subject = { incarnation: log, tail: view.tail(log.id), view, now: this.#parts.host.now() };
     const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
-    return span && { ...span, slot: slotOfLife(life) };
+    return span && { ...span, slot: slotOfLog(log) };
   }
 
   /** Adds one part at a time, so that no request has to wait until the whole volume is read. */

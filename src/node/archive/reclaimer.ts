@@ -1,5 +1,5 @@
 import { folderOf, folderOfSlot, isObsolete, parseName } from "../../core/log/archive.ts";
-import { holds, type Slots, slotOfLife } from "../../core/log/slot.ts";
+import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
@@ -136,12 +136,12 @@ export class Reclaimer {
   }
 }
 
-/** The folders that hold volumes of a log or of its sources. A patrol finds the folders of lives that have no rows left. */
+/** The folders that hold volumes of a log or of its sources. A patrol finds the folders of incarnations that have no rows left. */
 function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
-  const sources = view.lifeOf(log)?.state.fork?.lineage ?? [];
+  const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {
-    const life = view.lifeOf(holder);
-    const hasVolumes = life !== null && life.state.archived > life.state.start && holds(slots, life);
-    return hasVolumes ? folderOf(slotOfLife(life), holder) : [];
+    const found = view.incarnationOf(holder);
+    const hasVolumes = found !== null && found.state.archived > found.state.start && holds(slots, found);
+    return hasVolumes ? folderOf(slotOfLog(found), holder) : [];
   });
 }

@@ -4,7 +4,7 @@ import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/sl
 import { isIncomplete } from "../../core/log/state.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
-import { firstNeeded, firstReadable, isHeld, type Life, type LogView } from "../../core/log/view.ts";
+import { firstNeeded, firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type {
   Archived,
@@ -82,29 +82,30 @@ export function evaluate(
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
   if (query.kind === "ends")
     return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
-  const newest = view.life(query.name);
+  const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
   if (newest === null) return { kind: "log-not-found" };
-  const life = asSeen(newest);
-  if (query.kind === "page" && query.onlyPublic && !life.state.isPublic) return { kind: "log-not-found" };
-  if (life.deleted) return { kind: isHeld(life.id, view) ? "log-gone" : "log-not-found" };
-  const { id: log } = life;
+  const incarnation = asSeen(newest);
+  if (query.kind === "page" && query.onlyPublic && !incarnation.state.isPublic)
+    return { kind: "log-not-found" };
+  if (incarnation.deleted) return { kind: isHeld(incarnation.id, view) ? "log-gone" : "log-not-found" };
+  const { id: log } = incarnation;
   switch (query.kind) {
     case "page":
-      return page(query, life, reading);
+      return page(query, incarnation, reading);
     case "describe":
-      return describe({ life, tail: view.tail(log) });
+      return describe({ incarnation, tail: view.tail(log) });
     case "documents":
       return documentsIn({ ...query, log, upTo }, storage);
     case "export":
-      return exported(query, life, reading);
+      return exported(query, incarnation, reading);
   }
 }
 
 /** The heads of those logs that belong to the shard. Until a split is cleared, the shard also has rows of the other half's logs. */
 const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
-  storage.heads(names, upTo).filter(({ life }) => holds(slots, life));
+  storage.heads(names, upTo).filter(({ incarnation }) => holds(slots, incarnation));
 
 /** As `Storage.names`, for the logs that belong to the shard. */
 function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly string[] {
@@ -112,17 +113,17 @@ function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly str
   const own: string[] = [];
   for (let { after } = range; own.length < range.limit; ) {
     const names = storage.names({ ...range, after });
-    own.push(...headsIn(slots, names, storage, range.upTo).map(({ life }) => life.name));
+    own.push(...headsIn(slots, names, storage, range.upTo).map(({ incarnation }) => incarnation.name));
     if (names.length < range.limit) break;
     after = names.at(-1) ?? null;
   }
   return own.slice(0, range.limit);
 }
 
-/** A life as its readers see it: during a restore, it begins after its last gap. */
-function asSeen(life: Life): Life {
-  const earliest = firstReadable(life.state);
-  return earliest === life.state.earliest ? life : { ...life, state: { ...life.state, earliest } };
+/** An incarnation as its readers see it: during a restore, it begins after its last gap. */
+function asSeen(log: Incarnation): Incarnation {
+  const earliest = firstReadable(log.state);
+  return earliest === log.state.earliest ? log : { ...log, state: { ...log.state, earliest } };
 }
 
 function documentsIn(range: DocumentRange, storage: Storage): Documents {
@@ -144,8 +145,8 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
 
 /** A log that a split has moved for good has no batches here. Its new shard may have removed the volumes. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
-  const life = isWhole(slots) ? null : reading.view.lifeOf(log);
-  const isMoved = life !== null && !holds(slots, life);
+  const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
+  const isMoved = incarnation !== null && !holds(slots, incarnation);
   const first = toSeq(Math.max(from, firstNeeded(log, reading.view)));
   if (isMoved || first >= until) return { kind: "archived", entries: [], next: until };
   const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
@@ -154,15 +155,15 @@ function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Readin
 }
 
 /** The ends of a log. Empty if the log is deleted, or is still being restored. */
-function endsOf({ life, tail }: LogHead): readonly LogEnds[] {
-  if (life.deleted || isIncomplete(life)) return [];
-  const { id: log, name, state } = life;
+function endsOf({ incarnation, tail }: LogHead): readonly LogEnds[] {
+  if (incarnation.deleted || isIncomplete(incarnation)) return [];
+  const { id: log, name, state } = incarnation;
   const { start, earliest, restored } = state;
   return [{ name, log, start, fresh: restored?.until ?? start, earliest, tail: tail.seq }];
 }
 
-function describe({ life, tail: end }: LogHead): Description {
-  const { id: log, name, state } = life;
+function describe({ incarnation, tail: end }: LogHead): Description {
+  const { id: log, name, state } = incarnation;
   const { seq: tail, bytes, timestamp } = end;
   return { kind: "description", name, log, tail, bytes: bytes - state.trimmedBytes, state, timestamp };
 }
@@ -181,26 +182,29 @@ function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, sl
   const names = scanned.filter(isAsked).slice(0, limit);
   const isCut = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;
-  const heads = headsIn(slots, names, storage, upTo).map(({ life, tail }) => ({ life: asSeen(life), tail }));
+  const heads = headsIn(slots, names, storage, upTo).map((it) => ({
+    ...it,
+    incarnation: asSeen(it.incarnation),
+  }));
   return { kind: "logs", logs: heads.map(describe), next: isCut ? next : null };
 }
 
 /** The names of the newest forks of a log, in order. */
 function forkNames(source: string, view: LogView, storage: Storage, upTo: Index): readonly string[] {
-  const life = view.life(source);
-  return life === null ? [] : storage.forkNames(life.id, FORKS_MAX, upTo);
+  const incarnation = view.incarnation(source);
+  return incarnation === null ? [] : storage.forkNames(incarnation.id, FORKS_MAX, upTo);
 }
 
-function page(query: PageQuery, life: Life, reading: Reading): Page {
+function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Page {
   const { view } = reading;
-  const { id: log, state } = life;
+  const { id: log, state } = incarnation;
   const { seq: tail, timestamp } = view.tail(log);
   const { earliest } = state;
   const end = Math.min(query.until ?? tail, tail);
   const snapshot = query.from.at === "snapshot" ? appSnapshotOf(log, view) : undefined;
-  const from = snapshot?.before ?? toSeq(firstSeq(query.from, life, tail, reading));
+  const from = snapshot?.before ?? toSeq(firstSeq(query.from, incarnation, tail, reading));
   const { recordsMax, bytesMax } = query;
-  const spans = from < earliest ? [] : spansOf(life, view, from, end);
+  const spans = from < earliest ? [] : spansOf(incarnation, view, from, end);
   const batches = readSpans(reading, spans, { recordsMax, bytesMax });
   const next = toSeq(Math.min(endOf(batches) ?? from, from + recordsMax));
   const positions = { from, next, tail, earliest, complete: next >= end };
@@ -221,13 +225,13 @@ function page(query: PageQuery, life: Life, reading: Reading): Page {
  */
 const exportedRecordsMax = 5_000;
 
-/** A page of an export. It reads one life at a time: for a fork, its source first. */
-function exported(query: ExportQuery, life: Life, reading: Reading): Exported {
+/** A page of an export. It reads one incarnation at a time: for a fork, its source first. */
+function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading): Exported {
   const { view } = reading;
-  const { id: log, state } = life;
+  const { id: log, state } = incarnation;
   const { seq: tail } = view.tail(log);
   const from = toSeq(Math.max(query.from, state.earliest));
-  const [span] = spansOf(life, view, from, tail);
+  const [span] = spansOf(incarnation, view, from, tail);
   const none = { kind: "exported", log, from, next: tail, tail, batches: [] } as const;
   if (span === undefined) return none;
   const bounds = { recordsMax: exportedRecordsMax, bytesMax: query.bytesMax };
@@ -244,8 +248,8 @@ function exported(query: ExportQuery, life: Life, reading: Reading): Exported {
   };
 }
 
-function firstSeq(from: PageStart, life: Life, tail: number, reading: Reading): number {
-  const { earliest } = life.state;
+function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, reading: Reading): number {
+  const { earliest } = incarnation.state;
   switch (from.at) {
     case "seq":
       return Math.max(from.seq, earliest);
@@ -254,31 +258,31 @@ function firstSeq(from: PageStart, life: Life, tail: number, reading: Reading): 
     case "tail":
       return tail;
     case "snapshot":
-      return firstEver(life, reading.view);
+      return firstEver(incarnation, reading.view);
     case "last":
       return Math.max(earliest, tail - from.count);
     case "time":
-      return seekTime(spansOf(life, reading.view, earliest, tail), reading, from.timestamp) ?? tail;
+      return seekTime(spansOf(incarnation, reading.view, earliest, tail), reading, from.timestamp) ?? tail;
   }
 }
 
 /**
- * The first record that a log ever had. Without a snapshot, a state needs all records from there on. A life begins where the earlier
- * lives of its name ended. A restored log that begins elsewhere may be the copy of a part, so it needs all records from 0 on.
+ * The first record that a log ever had. Without a snapshot, a state needs all records from there on. An incarnation begins where the earlier
+ * incarnations of its name ended. A restored log that begins elsewhere may be the copy of a part, so it needs all records from 0 on.
  */
-function firstEver(life: Life, view: LogView): Seq {
-  const [root] = life.state.fork?.lineage ?? [];
-  const state = root === undefined ? life.state : view.lifeOf(root.log)?.state;
+function firstEver(incarnation: Incarnation, view: LogView): Seq {
+  const [root] = incarnation.state.fork?.lineage ?? [];
+  const state = root === undefined ? incarnation.state : view.incarnationOf(root.log)?.state;
   return state !== undefined && state.start === state.beyond ? state.start : toSeq(0);
 }
 
-/** Records of one life. Those before `archived` are in volumes. */
+/** Records of one incarnation. Those before `archived` are in volumes. */
 interface HeldSpan extends Span {
   readonly archived: number;
 }
 
 /** The spans that hold the records [from, until) of a log, in order, and none empty. A fork has spans in its sources too. */
-function spansOf({ id, state }: Life, view: LogView, from: number, until: number): readonly HeldSpan[] {
+function spansOf({ id, state }: Incarnation, view: LogView, from: number, until: number): HeldSpan[] {
   const parts = [...(state.fork?.lineage ?? []), { log: id, until }];
   const spans = parts.map((part, at) => ({
     log: part.log,
@@ -289,7 +293,7 @@ function spansOf({ id, state }: Life, view: LogView, from: number, until: number
     .filter((span) => span.from < span.until)
     .map((span) => ({
       ...span,
-      archived: (span.log === id ? state : view.lifeOf(span.log)?.state)?.archived ?? 0,
+      archived: (span.log === id ? state : view.incarnationOf(span.log)?.state)?.archived ?? 0,
     }));
 }
 

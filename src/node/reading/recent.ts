@@ -1,5 +1,5 @@
 import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
-import type { Life, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
+import type { Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type { Entry, Index, LogReader, Term } from "../../core/raft/types.ts";
 import { type Storage, takeWithin } from "../storage/contract.ts";
@@ -96,7 +96,7 @@ export class RecentLogs implements LogView {
   readonly #rememberedMax: number;
   /** The term in which the remembered data was read. A node leads a term only once. */
   #term: Term = 0;
-  readonly #lives = new Map<string, Life>();
+  readonly #incarnations = new Map<string, Incarnation>();
   readonly #tails = new Map<LogId, Tail>();
   /** The last batch of each producer, by its log and id. */
   readonly #batches = new Map<string, ProducerBatch>();
@@ -109,8 +109,8 @@ export class RecentLogs implements LogView {
     this.#storage = storage;
   }
 
-  life(name: string): Life | null {
-    return this.#recall(this.#lives, name, () => this.#rows.life(name));
+  incarnation(name: string): Incarnation | null {
+    return this.#recall(this.#incarnations, name, () => this.#rows.incarnation(name));
   }
 
   tail(log: LogId): Tail {
@@ -131,7 +131,7 @@ export class RecentLogs implements LogView {
     );
   }
 
-  readonly lifeOf: LogView["lifeOf"] = (...args) => this.#rows.lifeOf(...args);
+  readonly incarnationOf: LogView["incarnationOf"] = (...args) => this.#rows.incarnationOf(...args);
   readonly forksOf: LogView["forksOf"] = (...args) => this.#rows.forksOf(...args);
   readonly batchAt: LogView["batchAt"] = (...args) => this.#rows.batchAt(...args);
   readonly volumes: LogView["volumes"] = (...args) => this.#rows.volumes(...args);
@@ -162,7 +162,7 @@ export class RecentLogs implements LogView {
   }
 
   #changed(entry: Exclude<LogEntry, AppendEntry>): void {
-    if ("name" in entry) this.#lives.delete(entry.name);
+    if ("name" in entry) this.#incarnations.delete(entry.name);
     if ("log" in entry) this.#tails.delete(entry.log);
     if (entry.kind === "alter" && entry.producer !== null)
       this.#batches.delete(keyOf(entry.log, entry.producer.id));
@@ -170,7 +170,7 @@ export class RecentLogs implements LogView {
 
   /** Call this when rows were removed, or changed by other means. */
   forget(): void {
-    this.#lives.clear();
+    this.#incarnations.clear();
     this.#tails.clear();
     this.#batches.clear();
     this.#earlierBatches.clear();

@@ -14,7 +14,7 @@ import { isFault, type Storage } from "../storage/contract.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
-/** The most logs whose life and tail are remembered for readers. */
+/** The most logs whose incarnation and tail are remembered for readers. */
 const rememberedMax = 100;
 
 /** Serves reads at once, from the node's own rows. */
@@ -64,12 +64,12 @@ export class Replica {
     return isAny ? null : this.#storage.touched(after, upTo);
   }
 
-  /** Whether there is news for a subscriber at record `next` of a life, as of `upTo`: records, or the end of the log here. */
+  /** Whether there is news for a subscriber at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
   hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
-    const life = view.life(name);
-    const isOver = life === null || life.id !== log || life.deleted || life.state.closed;
-    return isOver || !holds(this.#splits.slotsAt(upTo), life) || view.tail(log).seq > next;
+    const newest = view.incarnation(name);
+    const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
+    return isOver || !holds(this.#splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
   }
 
   /** Reads a page, as `result` does. */
@@ -93,7 +93,7 @@ export class Replica {
     }
   }
 
-  /** The logs as of a committed entry never change. So all reads between two commits look up a log's life and tail only once. */
+  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and tail only once. */
   #reading(upTo: Index): Reading {
     if (this.#last?.upTo !== upTo) {
       const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax);

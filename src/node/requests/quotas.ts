@@ -231,7 +231,7 @@ function growthMax(commands: readonly Command[], view: LogView): Usage {
 function growthOf(entry: LogEntry, view: LogView): Usage {
   if (entry.kind === "document") return { logs: 0, bytes: documentGrowth(entry, view) };
   const logs = entry.kind === "create" ? 1 : 0;
-  const isNewName = entry.kind === "create" && view.life(entry.name) === null;
+  const isNewName = entry.kind === "create" && view.incarnation(entry.name) === null;
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
 }
 
@@ -248,16 +248,16 @@ export function usageOf(
   const subscriptions = hasSlot(slots, 0) ? namesInKeys(SUBSCRIPTIONS_LOG, range, storage) : [];
   const found = storage.holdings(range);
   // The part ends where the first of the lists is cut off.
-  const lists = [found.map(({ life }) => life.name), aliases, subscriptions];
+  const lists = [found.map(({ incarnation }) => incarnation.name), aliases, subscriptions];
   const [next = null] = lists.flatMap((names) => names[namesMax - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
-  const holdings = found.filter(({ life }) => isInPart(life.name) && holds(slots, life));
+  const holdings = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
   let [logs, bytes] = [0, (ownAliases.length + subscriptions.filter(isInPart).length) * ITEM_BYTES];
   for (const { documents, appSnapshotBytes, hasForks, ...head } of holdings) {
-    if (systemLogs.includes(head.life.name)) continue;
-    const { id, deleted } = head.life;
+    if (systemLogs.includes(head.incarnation.name)) continue;
+    const { id, deleted } = head.incarnation;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
@@ -274,30 +274,30 @@ export function usageOf(
 
 /** The names in a range that have or had a document in one of the logs of `keyPrefixes`. */
 function namesInKeys(systemLog: string, range: NameRange, storage: Storage): readonly string[] {
-  const log = storage.view(range.upTo).life(systemLog)?.id;
+  const log = storage.view(range.upTo).incarnation(systemLog)?.id;
   if (log === undefined) return [];
   const keyPrefix = keyPrefixes.get(systemLog) ?? "";
   const keys = { ...range, log, prefix: keyPrefix + range.prefix, after: keyPrefix + (range.after ?? "") };
   return storage.keys(keys).map((key) => key.slice(keyPrefix.length));
 }
 
-const ownBytes = ({ life, tail }: LogHead): number =>
-  life.deleted ? 0 : tail.bytes - life.state.trimmedBytes;
+const ownBytes = ({ incarnation, tail }: LogHead): number =>
+  incarnation.deleted ? 0 : tail.bytes - incarnation.state.trimmedBytes;
 
 /** The bytes of a log. Its forks keep the records from `needed` on, even if the log has trimmed or deleted them. */
 function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index): number {
-  const { life, tail } = head;
+  const { incarnation, tail } = head;
   const view = storage.view(upTo);
-  const from = toSeq(Math.max(life.state.start, needed));
-  if (from >= tail.seq || (!life.deleted && from >= life.state.earliest)) return ownBytes(head);
-  if (from === life.state.start) return tail.bytes;
-  const [volume] = from < life.state.archived ? view.volumes(life.id, from, 1) : [];
+  const from = toSeq(Math.max(incarnation.state.start, needed));
+  if (from >= tail.seq || (!incarnation.deleted && from >= incarnation.state.earliest)) return ownBytes(head);
+  if (from === incarnation.state.start) return tail.bytes;
+  const [volume] = from < incarnation.state.archived ? view.volumes(incarnation.id, from, 1) : [];
   if (volume !== undefined) {
     // A volume stays as a whole. Its object is a little larger than its records.
     const length = volume.parts.reduce((sum, part) => sum + part.length, 0);
     return tail.bytes - Math.max(0, volume.bytes - length);
   }
-  const range = { log: life.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
+  const range = { log: incarnation.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
   const [first] = storage.batchEntries(range).map(toStoredBatch);
-  return tail.bytes - (view.batchAt(life.id, from)?.bytes ?? 0) + (first?.records.length ?? 0);
+  return tail.bytes - (view.batchAt(incarnation.id, from)?.bytes ?? 0) + (first?.records.length ?? 0);
 }

@@ -114,7 +114,7 @@ function propose(
   if (typeof proposal === "string") return failAll(parts, proposal, recipients);
   const { index, term } = proposal;
   parts.quotas.proposed(name, entry);
-  parts.growth.wrote(recipients.length, () => ("state" in entry ? entry : parts.logs.life(name)));
+  parts.growth.wrote(recipients.length, () => ("state" in entry ? entry : parts.logs.incarnation(name)));
   parts.write();
   parts.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;

@@ -35,9 +35,9 @@ export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketTerms
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
     const byName = await node.ask<R>({ ...request, ...carried, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
-    const byLife = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
+    const byLog = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
     // Only the shard of a name can say that it has no log.
-    return findsNoLife(byLife) ? byName : byLife;
+    return findsNoIncarnation(byLog) ? byName : byLog;
   };
   return { now: node.now, pause: node.pause, ask };
 }
@@ -49,7 +49,7 @@ function isAbout(request: Request, log: string): boolean {
 }
 
 /** Whether the shard has no log of the name, and has stored nothing. A log can expire between two commands of a request. */
-function findsNoLife(answer: Answer): boolean {
+function findsNoIncarnation(answer: Answer): boolean {
   const answers = answer.kind === "outcomes" ? answer.answers : [answer];
   return (
     answers.some((one) => findsNoLog(one.kind === "outcome" ? one.outcome : one)) &&

@@ -1,6 +1,6 @@
-import { holds, maySplit, middleOf, type Slots, slotOfLife } from "../../core/log/slot.ts";
+import { holds, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import { NEVER } from "../../core/log/splits.ts";
-import type { Life, LogView } from "../../core/log/view.ts";
+import type { Incarnation, LogView } from "../../core/log/view.ts";
 import type { SplitOptions } from "../../protocol/platform/node-options.ts";
 import type { Overload } from "../../protocol/transport/status.ts";
 import type { NodeParts } from "../host.ts";
@@ -75,11 +75,11 @@ export class Growth {
     return isUneven ? { mark, reason: "uneven" } : null;
   }
 
-  /** Counts writes to a log. `read` gives its life, and is called only while the load is over its mark. */
-  wrote(count: number, read: () => Pick<Life, "name" | "state"> | null): void {
+  /** Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its mark. */
+  wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void {
     this.#writes += count;
-    const life = this.#hotWindows > 0 ? read() : null;
-    if (life !== null) this.#halves[this.#halfOf(life)] += count;
+    const incarnation = this.#hotWindows > 0 ? read() : null;
+    if (incarnation !== null) this.#halves[this.#halfOf(incarnation)] += count;
   }
 
   /** Called with the chores. Returns whether the shard should split now. */
@@ -116,8 +116,8 @@ export class Growth {
     return this.#largeSince !== null && this.#parts.host.now() - this.#largeSince >= this.#options.afterMs;
   }
 
-  #halfOf(life: Pick<Life, "name" | "state">): 0 | 1 {
-    return slotOfLife(life) < middleOf(this.#slots) ? 0 : 1;
+  #halfOf(incarnation: Pick<Incarnation, "name" | "state">): 0 | 1 {
+    return slotOfLog(incarnation) < middleOf(this.#slots) ? 0 : 1;
   }
 
   #endWindow(): void {
@@ -142,8 +142,8 @@ export class Growth {
     const { halves, after } = this.#weighing;
     const names = storage.names({ prefix: "", after, limit: weighedMax, upTo });
     for (const head of storage.heads(names, upTo))
-      if (holds(this.#slots, head.life))
-        halves[this.#halfOf(head.life)] += bytesInRows(head, storage.view(upTo));
+      if (holds(this.#slots, head.incarnation))
+        halves[this.#halfOf(head.incarnation)] += bytesInRows(head, storage.view(upTo));
     this.#weighing = names.length < weighedMax ? null : { halves, after: names.at(-1) ?? null };
     if (this.#weighing !== null) return false;
     this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;
@@ -152,7 +152,7 @@ export class Growth {
 }
 
 /** The bytes of a log's records that are neither trimmed nor archived. */
-function bytesInRows({ life: { id, state }, tail }: LogHead, view: LogView): number {
+function bytesInRows({ incarnation: { id, state }, tail }: LogHead, view: LogView): number {
   const archived = state.archived > state.start ? view.batchAt(id, state.archived - 1) : null;
   return tail.bytes - Math.max(state.trimmedBytes, archived?.bytes ?? 0);
 }

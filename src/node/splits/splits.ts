@@ -1,5 +1,5 @@
 import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
-import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLife } from "../../core/log/slot.ts";
+import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../../core/log/slot.ts";
 import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../../core/log/splits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
@@ -117,18 +117,18 @@ export class Splits {
 
   /**
    * Which rows a new shard with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
-   * life is a fork in the other half, and only the states show that.
+   * incarnation is a fork in the other half, and only the states show that.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
     const view = this.#storage.view(upTo);
     const known = new Map<LogId, boolean>();
     const moves = (log: LogId): boolean => {
-      const life = view.lifeOf(log);
+      const incarnation = view.incarnationOf(log);
       // A row too many does no harm: the new shard clears it.
-      if (life === null) return true;
-      return systemLogs.includes(life.name)
-        ? inherited.includes(life.name)
-        : hasSlot(slots, slotOfLife(life));
+      if (incarnation === null) return true;
+      return systemLogs.includes(incarnation.name)
+        ? inherited.includes(incarnation.name)
+        : hasSlot(slots, slotOfLog(incarnation));
     };
     return (row) => {
       const logged = toLogEntry(row);

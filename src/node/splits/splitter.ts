@@ -268,7 +268,7 @@ export class Splitter {
     const names = storage.names({ prefix: "", after: this.#clearedTo, limit: clearedMax, upTo });
     const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
     for (const head of storage.heads(names, upTo))
-      if (!holds(slots, head.life) && !propose(deletion({ ...head, view, now: host.now() }))) return;
+      if (!holds(slots, head.incarnation) && !propose(deletion({ ...head, view, now: host.now() }))) return;
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
     this.#clearedIndex = raft.state.lastIndex;
     if (names.length < clearedMax) this.#write(at, "cleared");

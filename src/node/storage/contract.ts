@@ -1,5 +1,5 @@
 import type { LogId, Seq } from "../../core/log/types.ts";
-import type { Document, Life, LogView, Tail } from "../../core/log/view.ts";
+import type { Document, Incarnation, LogView, Tail } from "../../core/log/view.ts";
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type {
@@ -71,9 +71,9 @@ export interface Storage extends LogReader {
   names(range: NameRange): readonly string[];
   /** Like `names`, but only for the newest `limit` forks of a log. */
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
-  /** The newest lives of these names, deleted or not, with their ends. Names that no log ever had are left out. */
+  /** The newest incarnations of these names, deleted or not, with their ends. Names that no log ever had are left out. */
   heads(names: readonly string[], upTo: Index): readonly LogHead[];
-  /** The newest lives of all names in a range, deleted or not, in code point order. */
+  /** The newest incarnations of all names in a range, deleted or not, in code point order. */
   holdings(range: NameRange): readonly Holding[];
   /** Documents of one log, in code point order of their keys. */
   documents(range: DocumentRange): readonly Document[];
@@ -82,14 +82,14 @@ export interface Storage extends LogReader {
   /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
   steps(): readonly Document[];
   /**
-   * The lives that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
-   * the previous life of its name, which may have expired without an entry.
+   * The incarnations that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
+   * the previous incarnation of its name, which may have expired without an entry.
    */
   touched(after: Index, upTo: Index): readonly LogId[];
-  /** Like `touched`, but only lives that have ended, or whose records were trimmed, deleted or archived. */
+  /** Like `touched`, but only incarnations that have ended, or whose records were trimmed, deleted or archived. */
   freed(after: Index, upTo: Index): readonly LogId[];
   /** Logs that may expire or have a retention, in the order of their last change of state, after index `after`. */
-  swept(after: Index, limit: number, upTo: Index): readonly Life[];
+  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[];
 }
 
 /** Everything that a node needs to resume after a restart. */
@@ -132,13 +132,13 @@ export interface NameRange {
   readonly upTo: Index;
 }
 
-/** A life of a name, and its end. */
+/** An incarnation of a name, and its end. */
 export interface LogHead {
-  readonly life: Life;
+  readonly incarnation: Incarnation;
   readonly tail: Tail;
 }
 
-/** The newest life of a name, with its documents and forks, which take room too. */
+/** The newest incarnation of a name, with its documents and forks, which take room too. */
 export interface Holding extends LogHead {
   /** How many keys of documents have rows. A removed document keeps a row. */
   readonly documents: number;

@@ -1,6 +1,6 @@
 import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
-import { firstNeeded, isHeld, type Life, type LogView } from "../../core/log/view.ts";
+import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index, SnapshotMark } from "../../core/raft/types.ts";
 import type { CompactedRows, Milestone, StateChange } from "./sqlite-dead.ts";
 
@@ -23,8 +23,8 @@ interface Judgement {
  * - configurations, states and documents that later ones replace (a batch that came with a state stays);
  * - batches that are in volumes;
  * - batches and volumes that are trimmed or belong to deleted logs, unless a fork reads them;
- * - all lives of a name except the newest (the end of the newest stays, because the next life continues there);
- * - lives that a snapshot left without a state, once all rows up to `readableIndex` are judged.
+ * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation continues there);
+ * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are judged.
  *
  * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
  * all rows are judged.
@@ -57,12 +57,12 @@ export function removeDeadRows(
 
 /**
  * The segments of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
- * early segment has rows of a life that later segments do not mention.
+ * early segment has rows of an incarnation that later segments do not mention.
  */
 function removeStrays(rows: CompactedRows, rowsMax: number): number {
   let removed = 0;
-  for (const life of rows.strays(rowsMax))
-    if (removed < rowsMax) removed += rows.removeLife(life, rowsMax - removed);
+  for (const incarnation of rows.strays(rowsMax))
+    if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
   return removed;
 }
 
@@ -76,7 +76,7 @@ function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): nu
     case "configuration":
       return removeOne(rows, rows.configurationBefore(row.index));
     case "create":
-      return removeLivesBefore(judgement, row.name, row.index, rowsMax);
+      return removeEarlier(judgement, row.name, row.index, rowsMax);
     case "alter":
     case "trim":
     case "delete":
@@ -88,8 +88,8 @@ function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): nu
 }
 
 /**
- * Removes the previous state, and also earlier lives and trimmed records. The sender of a snapshot may have removed the row
- * that began or trimmed this life. Then this node never judged that row.
+ * Removes the previous state, and also earlier incarnations and trimmed records. The sender of a snapshot may have removed the row
+ * that began or trimmed this incarnation. Then this node never judged that row.
  */
 function removeBeforeState(
   judgement: Judgement,
@@ -100,12 +100,12 @@ function removeBeforeState(
   const before = rows.stateBefore(log, index);
   if (before !== null) rows.retire(before);
   let removed = before === null ? 0 : 1;
-  if (removed < rowsMax) removed += removeLivesBefore(judgement, name, log, rowsMax - removed);
+  if (removed < rowsMax) removed += removeEarlier(judgement, name, log, rowsMax - removed);
   if (kind === "archive" && removed < rowsMax) removed += removeArchived(judgement, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
-  const life = view.lifeOf(log);
+  const incarnation = view.incarnationOf(log);
   // The row of a volume may also hold the state. Then the row stays, although the volume's records are trimmed.
-  const mayBeLeft = isTrimmed(life) && (index <= readableIndex || life.state.archived > 0);
+  const mayBeLeft = isTrimmed(incarnation) && (index <= readableIndex || incarnation.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
   return removed + reap(judgement, log, timestamp, rowsMax - removed);
 }
@@ -115,15 +115,15 @@ function removeBeforeState(
  * retry must not store them again.
  */
 function removeArchived({ rows, view }: Judgement, log: LogId, rowsMax: number): number {
-  const life = view.lifeOf(log);
-  if (life === null) return 0;
-  const { archived: until } = life.state;
-  return rows.removeBatches({ log, until, stateIndex: life.index, producersBefore: 0 }, rowsMax);
+  const incarnation = view.incarnationOf(log);
+  if (incarnation === null) return 0;
+  const { archived: until } = incarnation.state;
+  return rows.removeBatches({ log, until, stateIndex: incarnation.index, producersBefore: 0 }, rowsMax);
 }
 
 /** A fork always counts as trimmed, because its state does not show whether it was trimmed. */
-function isTrimmed(life: Life | null): life is Life {
-  return life !== null && (life.state.fork !== null || life.state.earliest > life.state.start);
+function isTrimmed(log: Incarnation | null): log is Incarnation {
+  return log !== null && (log.state.fork !== null || log.state.earliest > log.state.start);
 }
 
 /** Removes a replaced row. There is at most one, because each row removed the one before it. */
@@ -133,16 +133,16 @@ function removeOne(rows: CompactedRows, index: Index | null): number {
   return 1;
 }
 
-function removeLivesBefore(judgement: Judgement, name: string, index: Index, rowsMax: number): number {
+function removeEarlier(judgement: Judgement, name: string, index: Index, rowsMax: number): number {
   const { rows, view } = judgement;
   let removed = 0;
-  let life = rows.lifeBefore(name, index);
-  while (life !== null && removed < rowsMax) {
-    // Reap the source first, while the life's rows still name it. The life counts as over even before its rows are removed.
-    const source = view.lifeOf(life)?.state.fork?.source ?? null;
+  let incarnation = rows.incarnationBefore(name, index);
+  while (incarnation !== null && removed < rowsMax) {
+    // Reap the source first, while the incarnation's rows still name it. The incarnation counts as over even before its rows are removed.
+    const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
     if (source !== null) removed += reap(judgement, source, 0, rowsMax - removed);
-    if (removed < rowsMax) removed += rows.removeLife(life, rowsMax - removed);
-    life = rows.lifeBefore(name, index);
+    if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
+    incarnation = rows.incarnationBefore(name, index);
   }
   return removed;
 }
@@ -150,16 +150,16 @@ function removeLivesBefore(judgement: Judgement, name: string, index: Index, row
 /** Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been their last reader. */
 function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): number {
   const { rows, view } = judgement;
-  const life = view.lifeOf(log);
-  if (life === null) return 0;
+  const incarnation = view.incarnationOf(log);
+  if (incarnation === null) return 0;
   const until = firstNeeded(log, view, judgement.needed);
   const isOver = until === Number.POSITIVE_INFINITY;
   const producersBefore = isOver ? until : now - PRODUCER_MEMORY_MS;
-  const unread = { log, until, stateIndex: life.index, producersBefore };
+  const unread = { log, until, stateIndex: incarnation.index, producersBefore };
   let removed = rows.removeBatches(unread, rowsMax);
   if (removed < rowsMax) removed += rows.removeVolumes(unread, rowsMax - removed);
   if (isOver && removed < rowsMax) removed += rows.removeDocuments(log, rowsMax - removed);
-  const source = life.state.fork?.source ?? null;
+  const source = incarnation.state.fork?.source ?? null;
   if (source === null || removed >= rowsMax) return removed;
   // Without this, each query about the source would look at all forks that it ever had.
   if (isOver && !isHeld(log, view, judgement.held)) rows.detach(log);

@@ -88,8 +88,8 @@ export type RowKind = Exclude<EntryKind, "command"> | LogEntry["kind"] | "trim";
 interface RowTraits {
   /** The kind of the entry for consensus. */
   readonly entry: EntryKind;
-  /** Its effect on the life of a log; null if it belongs to no log. */
-  readonly life: "begins" | "goes on" | "ends" | null;
+  /** Its effect on the incarnation of a log; null if it belongs to no log. */
+  readonly effect: "begins" | "goes on" | "ends" | null;
   /** Whether it may change what readers of the log see. */
   readonly touches: boolean;
   /** Whether records may be dead once it is committed. */
@@ -98,15 +98,15 @@ interface RowTraits {
 
 /** The traits of each kind of row, from which the statements are built. */
 const rowKinds = {
-  noop: { entry: "noop", life: null, touches: false, frees: false },
-  configuration: { entry: "configuration", life: null, touches: false, frees: false },
-  create: { entry: "command", life: "begins", touches: true, frees: false },
-  append: { entry: "command", life: "goes on", touches: true, frees: false },
-  alter: { entry: "command", life: "goes on", touches: true, frees: false },
-  trim: { entry: "command", life: "goes on", touches: true, frees: true },
-  delete: { entry: "command", life: "ends", touches: true, frees: true },
-  document: { entry: "command", life: "goes on", touches: false, frees: false },
-  archive: { entry: "command", life: "goes on", touches: false, frees: true },
+  noop: { entry: "noop", effect: null, touches: false, frees: false },
+  configuration: { entry: "configuration", effect: null, touches: false, frees: false },
+  create: { entry: "command", effect: "begins", touches: true, frees: false },
+  append: { entry: "command", effect: "goes on", touches: true, frees: false },
+  alter: { entry: "command", effect: "goes on", touches: true, frees: false },
+  trim: { entry: "command", effect: "goes on", touches: true, frees: true },
+  delete: { entry: "command", effect: "ends", touches: true, frees: true },
+  document: { entry: "command", effect: "goes on", touches: false, frees: false },
+  archive: { entry: "command", effect: "goes on", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 
 /** A row with only a batch: the only kind that compaction can skip. `entries_that_are_no_batches` leaves it out. */

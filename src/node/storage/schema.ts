@@ -41,7 +41,7 @@ const node = `
  * The log is the database: an entry is a row, and a log's state is read from its rows.
  *
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
- * - `name` and `state` are set if a life begins, changes or ends, `key` if a document changes.
+ * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a document changes.
  * - `until` is set for a volume of the archive: the record up to which it reaches.
  * - `frees` is 1 if a row calls for compaction, else null: records may be dead after it, or `obsolete` has reached its threshold.
  * - `obsolete` is a running total: about how many bytes of states and documents were replaced since the last row that frees.

@@ -19,7 +19,7 @@ import {
   updateRow,
 } from "./sqlite-header.ts";
 
-/** A row with which a life begins, changes or ends. */
+/** A row with which an incarnation begins, changes or ends. */
 export interface StateChange {
   readonly kind: Exclude<RowKind, typeof PLAIN | "noop" | "configuration" | "document">;
   readonly index: Index;
@@ -34,12 +34,12 @@ export type Milestone =
   | { readonly kind: "noop" | "configuration"; readonly index: Index }
   | { readonly kind: "document"; readonly index: Index; readonly log: LogId; readonly key: string };
 
-/** Batches of one life that can't be read any more, or are read from volumes. */
+/** Batches of one incarnation that can't be read any more, or are read from volumes. */
 interface Unread {
   readonly log: LogId;
   /** The batches that end at or before this record; infinite: all. */
   readonly until: number;
-  /** The row of the life's state. It is kept, even if it is also the row of a volume. */
+  /** The row of the incarnation's state. It is kept, even if it is also the row of a volume. */
   readonly stateIndex: Index;
   /** A producer's last batch is kept without its records, unless it was appended before this time. Infinite: none is kept. */
   readonly producersBefore: number;
@@ -84,7 +84,7 @@ export class CompactedRows {
     return this.#newest("kind = 'configuration' AND idx < ?", index);
   }
 
-  /** The newest row before `index` with a state of this life. */
+  /** The newest row before `index` with a state of this incarnation. */
   stateBefore(log: LogId, index: Index): Index | null {
     return this.#newest("log = ? AND name IS NOT NULL AND idx < ?", log, index);
   }
@@ -98,21 +98,21 @@ export class CompactedRows {
     return firstValue<Index>(this.#sql, query, ...bindings);
   }
 
-  /** The newest life of a name that has a row before `index`. */
-  lifeBefore(name: string, index: Index): LogId | null {
+  /** The newest incarnation of a name that has a row before `index`. */
+  incarnationBefore(name: string, index: Index): LogId | null {
     const newest = "WHERE name = ? AND idx < ? ORDER BY idx DESC LIMIT 1";
     return readHeader(this.#sql, newest, name, index)?.log ?? null;
   }
 
-  /** At most `max` lives that have rows, but no row with a state. The query uses an index, and reads one row for each life. */
+  /** At most `max` incarnations that have rows, but no row with a state. The query uses an index, and reads one row for each incarnation. */
   strays(max: number): readonly LogId[] {
     const query = `
-      WITH RECURSIVE lives (log) AS (
+      WITH RECURSIVE incarnations (log) AS (
         SELECT min(log) FROM entries WHERE log IS NOT NULL
         UNION ALL
-        SELECT (SELECT min(log) FROM entries WHERE log > lives.log) FROM lives WHERE log IS NOT NULL)
-      SELECT log FROM lives WHERE log IS NOT NULL
-        AND NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = lives.log AND name IS NOT NULL)
+        SELECT (SELECT min(log) FROM entries WHERE log > incarnations.log) FROM incarnations WHERE log IS NOT NULL)
+      SELECT log FROM incarnations WHERE log IS NOT NULL
+        AND NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = incarnations.log AND name IS NOT NULL)
       ${limitTo(1)}`;
     return column<LogId>(this.#sql, query, max);
   }
@@ -155,10 +155,10 @@ export class CompactedRows {
     for (const header of states) updateRow(this.#sql, header, { source: null });
   }
 
-  /** Removes the rows of a life. The rows with its name go last, because the life is found by them. */
-  removeLife(log: LogId, rowsMax: number): number {
+  /** Removes the rows of an incarnation. The rows with its name go last, because the incarnation is found by them. */
+  removeIncarnation(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
-    // In two steps, because an `ORDER BY` over all rows would make each call read all rows of the life.
+    // In two steps, because an `ORDER BY` over all rows would make each call read all rows of the incarnation.
     const removed = this.#delete("log = ?2 AND name IS NULL", rowsMax, log);
     if (removed === rowsMax) return removed;
     return removed + this.#delete("log = ?2 ORDER BY idx", rowsMax - removed, log);
@@ -289,12 +289,12 @@ export function readDeadBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo:
 
 /** Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a running total. */
 function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
-  const life = view.lifeOf(log);
-  if (life === null) return 0;
+  const incarnation = view.incarnationOf(log);
+  if (incarnation === null) return 0;
   const query = `
     SELECT bytes - length(data) FROM entries WHERE log = ? AND ${isNoDocument} AND start >= ? AND count > 0
     ORDER BY start LIMIT 1`;
   const before = firstValue<number>(sql, query, log, readEmptied(sql, log));
-  const end = life.deleted ? view.tail(log).bytes : life.state.trimmedBytes;
+  const end = incarnation.deleted ? view.tail(log).bytes : incarnation.state.trimmedBytes;
   return before === null ? 0 : Math.max(0, end - Math.max(0, before));
 }

@@ -72,7 +72,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     producer_seq: producer?.seq ?? null,
     source: state?.fork?.source ?? null,
     until: logged.kind === "archive" ? logged.volume.until : null,
-    swept: state !== null && traitsOf(kind).life !== "ends" && needsSweeps(state) ? 1 : null,
+    swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,
     frees: mayFree(sql, kind, name) ? 1 : null,
     removes: document?.value === null ? 1 : null,
     state: state && encodeLogState(state),
@@ -84,10 +84,10 @@ function needsSweeps({ ttlSeconds, expiresAt, retention: { ageMs, bytes, records
   return [ttlSeconds, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
 
-/** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired life. */
+/** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired incarnation. */
 function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
   const traits = traitsOf(kind);
-  if (traits.life !== "begins") return traits.frees;
+  if (traits.effect !== "begins") return traits.frees;
   return firstValue(sql, "SELECT 1 FROM entries WHERE name = ? LIMIT 1", name) !== null;
 }
 

@@ -1,6 +1,6 @@
 import { APP_SNAPSHOT_KEY } from "../../core/log/documents.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
-import type { Document, Life, LogView } from "../../core/log/view.ts";
+import type { Document, Incarnation, LogView } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import {
   type BatchRange,
@@ -16,10 +16,10 @@ import { isFreeing, kindIn } from "./row.ts";
 import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import { headerColumns, headerLength, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
-import { readDocuments, SqliteView, toLife, toTail } from "./sqlite-view.ts";
+import { readDocuments, SqliteView, toIncarnation, toTail } from "./sqlite-view.ts";
 
-const isBeginning = kindIn(({ life }) => life === "begins");
-const isEnd = kindIn(({ life }) => life === "ends");
+const isBeginning = kindIn(({ effect }) => effect === "begins");
+const isEnd = kindIn(({ effect }) => effect === "ends");
 const isTouch = kindIn(({ touches }) => touches);
 
 /** Names with the prefix ?1, after ?2. UTF-8 has no byte FF, so they all sort before the prefix followed by that byte. */
@@ -31,7 +31,7 @@ const isNewest = (upTo: string): string =>
 
 type SizeRow = [start: number, count: number, bytes: number];
 
-/** The headers of two rows: `made` has the state of a life, and `last` its end. */
+/** The headers of two rows: `made` has the state of an incarnation, and `last` its end. */
 const headColumns = ["made", "last"].map((row) => headerColumns.replace(/\w+/g, `${row}.$&`)).join();
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
@@ -135,7 +135,7 @@ export class SqliteReads {
         SELECT idx FROM entries WHERE name = asked.value AND idx <= ?2 ORDER BY idx DESC LIMIT 1)
       CROSS JOIN entries AS last ON last.idx = ${lastRowOf("made.log", "?2")}`;
     return rowsOf(this.sql, query, JSON.stringify(names), upTo).map((row) => ({
-      life: toLife(toHeader(row)),
+      incarnation: toIncarnation(toHeader(row)),
       tail: toTail(toHeader(row.slice(headerLength))),
     }));
   }
@@ -183,7 +183,7 @@ export class SqliteReads {
     return this.#changed(after, upTo, isFreeing);
   }
 
-  /** The lives that have a row matching `isOfKind`. For each life that began, also the previous life of its name. */
+  /** The incarnations that have a row matching `isOfKind`. For each incarnation that began, also the previous incarnation of its name. */
   #changed(after: Index, upTo: Index, isOfKind: string): readonly LogId[] {
     const query = `
       SELECT log FROM entries WHERE idx > ?1 AND idx <= ?2 AND ${isOfKind}
@@ -199,9 +199,9 @@ export class SqliteReads {
     return firstValue<Index>(this.sql, query, after, upTo);
   }
 
-  swept(after: Index, limit: number, upTo: Index): readonly Life[] {
+  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {
     const next = `AS made WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")} ORDER BY idx ${limitTo(2)}`;
-    return readHeaders(this.sql, next, after, limit, upTo).map(toLife);
+    return readHeaders(this.sql, next, after, limit, upTo).map(toIncarnation);
   }
 }
 

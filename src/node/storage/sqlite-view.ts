@@ -1,7 +1,7 @@
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { decodeLogState } from "../../core/log/state-codec.ts";
 import { type LogId, toSeq, type Volume } from "../../core/log/types.ts";
-import type { BatchMark, Document, Life, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
+import type { BatchMark, Document, Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
 import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
@@ -31,18 +31,18 @@ export class SqliteView implements LogView {
     this.#upTo = upTo;
   }
 
-  life(name: string): Life | null {
-    return this.#newestLife("name = ?", name);
+  incarnation(name: string): Incarnation | null {
+    return this.#newest("name = ?", name);
   }
 
-  lifeOf(log: LogId): Life | null {
-    return this.#newestLife("log = ? AND name IS NOT NULL", log);
+  incarnationOf(log: LogId): Incarnation | null {
+    return this.#newest("log = ? AND name IS NOT NULL", log);
   }
 
-  #newestLife(where: string, binding: string | LogId): Life | null {
+  #newest(where: string, binding: string | LogId): Incarnation | null {
     const newest = `WHERE ${where} AND idx <= ? ORDER BY idx DESC LIMIT 1`;
     const header = readHeader(this.#sql, newest, binding, this.#upTo);
-    return header && toLife(header);
+    return header && toIncarnation(header);
   }
 
   forksOf(log: LogId): readonly LogId[] {
@@ -132,14 +132,14 @@ export class SqliteView implements LogView {
   }
 }
 
-/** The life whose state is in this row. */
-export function toLife({ idx: index, kind, log: id, name, state }: Header): Life {
+/** The incarnation whose state is in this row. */
+export function toIncarnation({ idx: index, kind, log: id, name, state }: Header): Incarnation {
   if (name === null || state === null)
     throw new StorageError("misuse", `entry ${index} holds no state`, index);
   return {
     id,
     name,
-    deleted: traitsOf(kind).life === "ends",
+    deleted: traitsOf(kind).effect === "ends",
     state: decodeLogState(new Uint8Array(state)),
     index,
   };

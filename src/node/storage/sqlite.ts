@@ -129,7 +129,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
    */
   steps(): readonly Document[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
-    const log = this.view(upTo).life(SHARDS_LOG)?.id;
+    const log = this.view(upTo).incarnation(SHARDS_LOG)?.id;
     const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
     const steps = log === undefined ? [] : this.documents({ ...range, log });
     if (sumOf(steps) === readNode(this.sql).step_sum) return steps;

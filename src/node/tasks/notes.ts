@@ -1,5 +1,5 @@
 import type { Usage } from "../../core/log/documents.ts";
-import { type Life, presentLife } from "../../core/log/view.ts";
+import { type Incarnation, presentIncarnation } from "../../core/log/view.ts";
 import type { Index, NodeId } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
@@ -42,7 +42,7 @@ const turnsAfterSleep = 8;
 
 interface Look {
   /** Logs that are checked out of turn, because they have changed. */
-  readonly changed: readonly Life[];
+  readonly changed: readonly Incarnation[];
   /** How many logs are checked in turn. */
   readonly turns: number;
 }
@@ -77,7 +77,7 @@ export class Looks {
     this.#lookedTo = upTo;
     if (after === null || upTo - after > turnsMax) return { changed: [], turns: turnsMax };
     const view = this.#storage.view(upTo);
-    const changed = this.#storage.touched(after, upTo).flatMap((log) => presentLife(log, view) ?? []);
+    const changed = this.#storage.touched(after, upTo).flatMap((log) => presentIncarnation(log, view) ?? []);
     return { changed, turns: turnsAfterSleep };
   }
 }

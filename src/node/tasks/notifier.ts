@@ -116,13 +116,13 @@ export class Notifier {
   #lookForWatchers(commitIndex: Index): void {
     if (this.#lookIndex === null || (this.#isWatched === true && this.#host.now() < this.#looksAt)) return;
     const { storage } = this.#host;
-    const life = storage.view(commitIndex).life(SUBSCRIPTIONS_LOG);
+    const incarnation = storage.view(commitIndex).incarnation(SUBSCRIPTIONS_LOG);
     const range = { prefix: SUBSCRIPTION_PREFIX, after: null, limit: 1, upTo: commitIndex };
     let removed = 0;
     const isThere =
-      life !== null &&
+      incarnation !== null &&
       (!this.#isFirstShard ||
-        storage.documents({ ...range, log: life.id, onRemoved: () => removed++ }).length > 0);
+        storage.documents({ ...range, log: incarnation.id, onRemoved: () => removed++ }).length > 0);
     if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
     const isFinal = commitIndex >= this.#lookIndex;
     if (isThere || isFinal) this.#isWatched = isThere;
@@ -166,7 +166,7 @@ export class Notifier {
     const logs = this.#host.storage.touched(heard, commitIndex);
     if (logs.length > namesMax) return null;
     const view = this.#host.storage.view(commitIndex);
-    const names = new Set(logs.flatMap((log) => view.lifeOf(log)?.name ?? []));
+    const names = new Set(logs.flatMap((log) => view.incarnationOf(log)?.name ?? []));
     return [...names].filter((name) => !name.startsWith("_"));
   }
 }

@@ -139,7 +139,7 @@ function makesRoom(entry: LogEntry): boolean {
 /** Whether an entry brings records, a new log, a new document such as a consumer, or a larger snapshot. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
   // The ways out of a full shard stay open: to limit a tenant, and to back up before a trim.
-  const name = "name" in entry ? entry.name : logs.lifeOf(entry.log)?.name;
+  const name = "name" in entry ? entry.name : logs.incarnationOf(entry.log)?.name;
   if (name === TENANTS_LOG || name === BACKUPS_LOG) return false;
   if (entry.kind === "document") return documentGrowth(entry, logs) > 0;
   return entry.kind === "create" || batchOf(entry) !== null;

@@ -1,6 +1,6 @@
 import { sweep } from "../../core/log/sweep.ts";
 import type { LogEntry } from "../../core/log/types.ts";
-import type { Life } from "../../core/log/view.ts";
+import type { Incarnation } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeParts } from "../host.ts";
@@ -58,14 +58,14 @@ export class Sweeper {
     const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);
     // An entry of one log changes nothing for the others.
     const view = this.#storage.view(lastIndex);
-    const check = (life: Life): boolean => {
-      const entry = sweep({ life, tail: view.tail(life.id), view, now: wallNow });
+    const check = (incarnation: Incarnation): boolean => {
+      const entry = sweep({ incarnation, tail: view.tail(incarnation.id), view, now: wallNow });
       return entry === null || write(entry);
     };
-    for (const life of changed) if (!page.some(({ id }) => id === life.id) && !check(life)) return;
-    for (const life of page) {
-      if (!check(life)) return;
-      this.#lastIndex = life.index;
+    for (const log of changed) if (!page.some(({ id }) => id === log.id) && !check(log)) return;
+    for (const log of page) {
+      if (!check(log)) return;
+      this.#lastIndex = log.index;
     }
     if (page.length < logsMax) this.#lastIndex = this.#passEnd;
   }

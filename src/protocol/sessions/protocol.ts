@@ -99,7 +99,7 @@ export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) a
 /** How far a subscriber of a log has come. Plain data, because it outlives the object's memory. */
 export interface TailPosition {
   readonly name: string;
-  /** The life of the log that is followed. */
+  /** The incarnation of the log that is followed. */
   readonly log: LogId;
   /** The next record that is wanted. */
   readonly next: Seq;

@@ -5,9 +5,9 @@ import type { Link, Subscription, SubscriptionConfiguration } from "./state.ts";
 
 /** The bounds of a stream, as sequence numbers. Its records run from `earliest` up to, but not including, `tail`. */
 export interface StreamEnds {
-  /** The life of the stream. */
+  /** The incarnation of the stream. */
   readonly log: number;
-  /** Where this life began. */
+  /** Where this incarnation began. */
   readonly start: number;
   /** Where its new records begin: restored records do not count as new. */
   readonly fresh: number;
@@ -87,7 +87,7 @@ export function unlinked(subscription: Subscription, path: string): Subscription
 export function relinked(subscription: Subscription, look: Look): Subscription {
   const { ends, found, isWhole, linksMax } = look;
   const { lacksRoom } = subscription;
-  const there = kept(subscription, look).map((link) => inPresentLife(link, ends.get(link.path)));
+  const there = kept(subscription, look).map((link) => inPresentIncarnation(link, ends.get(link.path)));
   const fresh = found.flatMap((path) => {
     const stream = ends.get(path);
     if (stream === undefined) return [];
@@ -125,7 +125,7 @@ export function allAcked(links: readonly Link[]): readonly Link[] {
 
 /** Whether a stream has records that were not acknowledged. */
 export function isPending(link: Link, ends: StreamEnds | undefined): boolean {
-  return ends !== undefined && ends.tail > Math.max(inPresentLife(link, ends).acked, ends.earliest);
+  return ends !== undefined && ends.tail > Math.max(inPresentIncarnation(link, ends).acked, ends.earliest);
 }
 
 /** Whether a stream has records that no wake has reported, and that were not acknowledged. */
@@ -136,16 +136,16 @@ export function hasUntold(links: readonly Link[], ends: EndsByPath): boolean {
   });
 }
 
-/** Whether the cursor is in an earlier life of the stream. A fork may reuse positions of an earlier stream with its name. */
-export function isOfEarlierLife({ log }: Link, ends: StreamEnds): boolean {
+/** Whether the cursor is in an earlier incarnation of the stream. A fork may reuse positions of an earlier stream with its name. */
+export function isOfEarlierIncarnation({ log }: Link, ends: StreamEnds): boolean {
   return log !== null && log !== ends.log;
 }
 
 /**
- * Moves a link into the current life of its stream. If the link comes from an earlier life, or from before the stream existed,
+ * Moves a link into the current incarnation of its stream. If the link comes from an earlier incarnation, or from before the stream existed,
  * all new records are pending.
  */
-function inPresentLife(link: Link, ends: StreamEnds | undefined): Link {
+function inPresentIncarnation(link: Link, ends: StreamEnds | undefined): Link {
   if (ends === undefined || link.log === ends.log) return link;
   return { ...link, log: ends.log, acked: ends.fresh, tail: ends.fresh };
 }

@@ -49,7 +49,7 @@ export interface Link {
   /** Whether it is linked by name. If not, the pattern matches it. */
   readonly isExplicit: boolean;
   readonly acked: number;
-  /** The life of the stream to which the cursor belongs; null: there was no stream when it was linked. */
+  /** The incarnation of the stream to which the cursor belongs; null: there was no stream when it was linked. */
   readonly log: number | null;
   /** The tail, as the wake in flight reports it. */
   readonly tail: number;

@@ -1,5 +1,5 @@
 import { parseOffset } from "../http/stream-offset.ts";
-import { allAcked, type EndsByPath, isOfEarlierLife, type Look, relinked, told } from "./links.ts";
+import { allAcked, type EndsByPath, isOfEarlierIncarnation, type Look, relinked, told } from "./links.ts";
 import { fenced, Refusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
 import { afterDelivery, firstPending, looked, nextRetry, wakeNamed, woken } from "./wake-transitions.ts";
@@ -108,7 +108,7 @@ export function begun(links: readonly Link[], acks: readonly Ack[], ends: EndsBy
   return afterAcks(untouched, acks, ends);
 }
 
-/** Applies all of the acknowledgements, or none. It ignores the ones for deleted streams or earlier lives. */
+/** Applies all of the acknowledgements, or none. It ignores the ones for deleted streams or earlier incarnations. */
 function afterAcks(links: readonly Link[], acks: readonly Ack[], ends: EndsByPath): readonly Link[] {
   const moved = new Map(links.map((link) => [link.path, link]));
   for (const { stream, offset } of acks) {
@@ -119,7 +119,7 @@ function afterAcks(links: readonly Link[], acks: readonly Ack[], ends: EndsByPat
     if (link === undefined) throw new Refusal("INVALID_OFFSET", `The stream ${stream} is not linked.`);
     if (seq === null)
       throw new Refusal("INVALID_OFFSET", `The offset of ${stream} is not an offset of this server.`);
-    if (there === undefined || isOfEarlierLife(link, there)) continue;
+    if (there === undefined || isOfEarlierIncarnation(link, there)) continue;
     if (seq > there.tail) throw new Refusal("INVALID_OFFSET", `The offset of ${stream} lies beyond its end.`);
     // A worker that works on parts at the same time may send an older offset after a newer one.
     moved.set(stream, { ...link, acked: Math.max(link.acked, seq) });

@@ -236,7 +236,7 @@ export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly isSpare?: boolean;
 }
 
-/** Batches of one life of a log that are in volumes, for a backup. */
+/** Batches of one incarnation of a log that are in volumes, for a backup. */
 export interface ArchivedQuery {
   readonly kind: "archived";
   readonly log: LogId;
@@ -432,9 +432,9 @@ export interface Description {
 
 export interface LogEnds {
   readonly name: string;
-  /** The life of the log. */
+  /** The incarnation of the log. */
   readonly log: LogId;
-  /** Where this life began. */
+  /** Where this incarnation began. */
   readonly start: Seq;
   /** Records before this position are not new, because they were restored. */
   readonly fresh: Seq;

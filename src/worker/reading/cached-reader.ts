@@ -139,12 +139,12 @@ export class CachedReader implements Pages {
         max_bytes: 1,
       });
       const { page: present } = await this.#load(head);
-      if (kept.life !== head.life) {
+      if (kept.incarnation !== head.incarnation) {
         discard(kept);
-        kept = await this.#open(cache, { ...key, life: head.life });
+        kept = await this.#open(cache, { ...key, incarnation: head.incarnation });
       }
       // A page that was read after the head needs no proof.
-      if (kept.life !== head.life || kept.index >= head.index) return await this.#load(kept);
+      if (kept.incarnation !== head.incarnation || kept.index >= head.index) return await this.#load(kept);
       assertWithin(key.from, present, key.log);
       const { from, next, complete, batches } = (await this.#load(kept)).page;
       return { page: { ...present, from, next, complete, batches }, index: head.index };

@@ -36,8 +36,8 @@ export interface CacheKey {
   readonly max_bytes: number;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
-  /** Changes the key, if the cache has the page of another life. Only a page of this life is immutable under that key. */
-  readonly life?: string;
+  /** Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is immutable under that key. */
+  readonly incarnation?: string;
   /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
   readonly afterTrim?: number | undefined;
 }
@@ -49,8 +49,8 @@ export const METADATA_HEADER = "Timberline-Page";
 export interface PageMetadata extends Pick<FoundPage, "index"> {
   /** The length of the packed page. */
   readonly bytes: number;
-  /** Pages with the same `life` agree on each record. It changes with a deletion, a restore and a split. */
-  readonly life: string;
+  /** Pages with the same `incarnation` agree on each record. It changes with a deletion, a restore and a split. */
+  readonly incarnation: string;
   /** Whether it is kept for `IMMUTABLE_S`. Then its records may be gone by now. */
   readonly isImmutable: boolean;
 }
@@ -95,10 +95,10 @@ export async function answerMiss(
     const c = new Context<AppEnv>(request, { env });
     c.set("tenant", key.tenant);
     if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
-    const { page, index, life } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
-    const isImmutable = (key.life ?? life) === life && isFinal(key.from, page);
+    const { page, index, incarnation } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
+    const isImmutable = (key.incarnation ?? incarnation) === incarnation && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
-    const metadata: PageMetadata = { index, life, isImmutable, bytes: body.length };
+    const metadata: PageMetadata = { index, incarnation, isImmutable, bytes: body.length };
     const headers = {
       // With `max-age`, Cloudflare would serve an expired page whenever the next read fails.
       "Cache-Control": `s-maxage=${isImmutable ? IMMUTABLE_S : freshS(page)}`,
@@ -120,7 +120,7 @@ export async function readUncached(
   api: Api,
   openBell: OpenBell,
   timeoutMs: number,
-): Promise<FoundPage & Pick<PageMetadata, "life">> {
+): Promise<FoundPage & Pick<PageMetadata, "incarnation">> {
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = key;
   const onlyPublic = tenant === ANONYMOUS;
@@ -129,8 +129,8 @@ export async function readUncached(
   const options = { ...key, ...newest, timeout_ms: timeoutMs, onlyPublic };
   const reader = new PageReader(c, { api, call, shard }, log, options, openBell);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
-  const life = `${reader.shard.name} ${page.log} ${page.state.changedAt.life}`;
-  return { page, index, life };
+  const incarnation = `${reader.shard.name} ${page.log} ${page.state.changedAt.incarnation}`;
+  return { page, index, incarnation };
 }
 
 /** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */

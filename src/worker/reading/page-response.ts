@@ -129,15 +129,15 @@ export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
   };
 }
 
-/** The life of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
-export function keptLife(asked: AskedPage, ifNoneMatch: string): string | null {
+/** The incarnation of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
+export function keptIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
   const end = `.${question(asked)}"`;
   const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
   return tag?.slice(1, -end.length) ?? null;
 }
 
 /**
- * A tag contains all parameters of `asked`, and the life of the log, because another life has other records. The tag is weak for
+ * A tag contains all parameters of `asked`, and the incarnation of the log, because another incarnation has other records. The tag is weak for
  * JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In the other formats no byte of the body ever changes.
  */
 function tagOf(asked: AskedPage, log: LogId): string {

@@ -109,7 +109,7 @@ const utf8 = new TextEncoder();
 /**
  * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the last one, so that a
  * slow reader costs no memory. The events end at the end of a closed stream, when their time or their pages are used up, when the
- * token expires, when another life of the stream begins, and when a page can't be read: a new request then learns why.
+ * token expires, when another incarnation of the stream begins, and when a page can't be read: a new request then learns why.
  */
 export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
   const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);

@@ -56,7 +56,7 @@ export function cacheHeaders(page: Page, { from, byte }: Start): Record<string, 
 }
 
 /**
- * The entity tag of a page (§10.1): the life of the stream, the records, the byte in the first one, and whether the page reaches
+ * The entity tag of a page (§10.1): the incarnation of the stream, the records, the byte in the first one, and whether the page reaches
  * the tail or the end of a closed stream, because the page's headers report this too.
  */
 export function etagOf(page: Page, byte = 0): string {

@@ -81,7 +81,7 @@ export class Keeper {
     await this.#ask("DELETE", fork, [204, 404]);
   };
 
-  /** A new life of a log continues its sequence numbers, and has none of its records. */
+  /** A new incarnation of a log continues its sequence numbers, and has none of its records. */
   readonly #beginAgain = async (): Promise<void> => {
     if ((await this.#ask("DELETE", this.#name, [204, 404])) === null) return;
     if ((await this.#ask("PUT", this.#name, [200, 201])) === null) return;

@@ -48,7 +48,7 @@ const faultKinds: readonly FaultKind[] = [
 ];
 
 /** Faults that the strict runtime makes. Each seed has all of them. */
-const platformFaults: readonly FaultKind[] = ["late alarms", "retried calls", "two lives"];
+const platformFaults: readonly FaultKind[] = ["late alarms", "retried calls", "two instances"];
 
 /** Faults that take long, each with the share of the seeds that have it. */
 const rareFaults: readonly (readonly [FaultKind, number])[] = [

@@ -29,7 +29,7 @@ const ofOldShard: readonly FaultKind[] = [
   "cut the shards apart",
   "rough network",
   "late alarms",
-  "two lives",
+  "two instances",
   "back up",
   "back up",
 ];

@@ -72,7 +72,7 @@ async function cause(
     case "crash all":
       return crash(scene, shard, nodes);
     case "crash dispatcher":
-      for (let life = 0; life < dispatchersLost; life += 1)
+      for (let instance = 0; instance < dispatchersLost; instance += 1)
         await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
       return;
     case "move leadership":
@@ -113,7 +113,7 @@ async function cause(
       return impose(scene, { alarmLateMs: 2 * disturbedMs });
     case "retried calls":
       return impose(scene, { dropShare: 0.2 });
-    case "two lives":
+    case "two instances":
       return move(scene, shard, nodes);
     case "shift the clock":
       return disturb(scene, { cuts: [], trouble: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
@@ -179,7 +179,7 @@ async function impose({ cluster }: Scene, conditions: Conditions): Promise<void>
   await cluster.platform.set({});
 }
 
-/** The status is an event for each node, so the second lives begin now. */
+/** The status is an event for each node, so the second instances begin now. */
 async function move(scene: Scene, shard: string, nodes: readonly number[]): Promise<void> {
   for (const node of nodes) await scene.cluster.platform.move(`${shardName(shard)}/${node}`);
   await statusIn(scene, shard);

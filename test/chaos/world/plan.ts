@@ -115,8 +115,8 @@ export type FaultKind =
   | "late alarms"
   /** For a while, calls do not arrive, and the runtime retries them. */
   | "retried calls"
-  /** Each node gets a second life, while its first one still runs. */
-  | "two lives"
+  /** Each node gets a second instance, while its first one still runs. */
+  | "two instances"
   /** For a while, the clock is some seconds ahead or behind. */
   | "shift the clock"
   /** The database of one node is deleted. Nobody but the cluster itself replaces the node. */

@@ -5,7 +5,7 @@ import { Agent, type Dispatcher, setGlobalDispatcher } from "undici";
 export const SECRET = "a secret of at least thirty-two bytes";
 
 /** A long read, or a tail, outlives its token. */
-const lifeS = 3;
+const lifetimeS = 3;
 
 /** Gives each request of this process a signed token of its own, unless it has one. */
 export function useTokens(): void {
@@ -15,7 +15,7 @@ export function useTokens(): void {
 const withToken: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
   const headers = new Headers(options.headers as HeadersInit);
   if (headers.has("Authorization")) return dispatch(options, handler);
-  void sign(lifeS).then((token) => {
+  void sign(lifetimeS).then((token) => {
     headers.set("Authorization", `Bearer ${token}`);
     dispatch({ ...options, headers: Object.fromEntries(headers) }, handler);
   });

@@ -157,7 +157,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
 
 /** Records before this one are in the archive of a cluster. */
 const archivedIn = ({ storage }: SmallArchive, it: string): number =>
-  storage.view(everything).life(it)?.state.archived ?? 0;
+  storage.view(everything).incarnation(it)?.state.archived ?? 0;
 
 /** What is the same in both clusters. */
 function expectSame(original: SmallArchive, restored: SmallArchive): void {
@@ -167,10 +167,10 @@ function expectSame(original: SmallArchive, restored: SmallArchive): void {
   }
 }
 
-/** Where the next life of a name begins. */
+/** Where the next incarnation of a name begins. */
 function nextStart(storage: Storage, it: string): unknown {
   run(storage, [{ kind: "delete", name: it }, createCommand(it)]);
-  return storage.view(everything).life(it)?.state.start;
+  return storage.view(everything).incarnation(it)?.state.start;
 }
 
 /** A batch is there only for its producer. Chance hardly finds it. */
@@ -333,7 +333,10 @@ it("a trim frees no bytes of a volume that has records left, even if one of its 
   compact(archive.storage);
   expect(archivedIn(archive, "a")).toBeGreaterThan(3);
   act(archive, [{ kind: "trim", name: "a", before: 2 }], 1_000);
-  expect(archive.storage.view(everything).life("a")?.state).toMatchObject({ earliest: 2, trimmedBytes: 0 });
+  expect(archive.storage.view(everything).incarnation("a")?.state).toMatchObject({
+    earliest: 2,
+    trimmedBytes: 0,
+  });
 });
 
 it.each([

@@ -59,7 +59,7 @@ function recordsOf(storage: Storage, name: string): unknown {
 
 function consumerOf(storage: Storage, name: string): unknown {
   const view = storage.view(everything);
-  const document = view.document(view.life(name)?.id ?? everything, consumerKey("c"));
+  const document = view.document(view.incarnation(name)?.id ?? everything, consumerKey("c"));
   return document && decodeConsumer(document.value);
 }
 
@@ -89,7 +89,11 @@ describe("one log of a backup", () => {
   it("has its source's records if it is a fork, and needs it no more", async () => {
     const copy = await restored({}, one("b", "x"));
     expect(recordsOf(copy, "x")).toEqual({ 2: 1, 3: 2, 4: 3, 5: 3 });
-    expect(copy.view(everything).life("x")?.state).toMatchObject({ fork: null, start: 2, earliest: 2 });
+    expect(copy.view(everything).incarnation("x")?.state).toMatchObject({
+      fork: null,
+      start: 2,
+      earliest: 2,
+    });
   });
 
   it("does not pass for a whole log if it is the copy of a trimmed fork", async () => {
@@ -101,17 +105,17 @@ describe("one log of a backup", () => {
     });
   });
 
-  it("is whole from its own start if its name had an earlier life", async () => {
+  it("is whole from its own start if its name had an earlier incarnation", async () => {
     const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
-    const life = [createCommand("a"), appendTo("a", { count: 3 })];
-    run(storage, [...life, { kind: "delete", name: "a" }, ...life]);
+    const incarnation = [createCommand("a"), appendTo("a", { count: 3 })];
+    run(storage, [...incarnation, { kind: "delete", name: "a" }, ...incarnation]);
     take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), {}, one("a", "x")));
     expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({ from: 3, earliest: 3, next: 6 });
   });
 });
 
 describe("a backup that is restored up to a moment", () => {
-  const index = (storage: Storage) => storage.view(everything).life("b")?.id ?? 0;
+  const index = (storage: Storage) => storage.view(everything).incarnation("b")?.id ?? 0;
 
   it.each([
     ["a time", { ...theEnd, time: 1_999 }],
@@ -124,7 +128,7 @@ describe("a backup that is restored up to a moment", () => {
 
   it("goes on from there: logs are open, and consumers are not ahead", async () => {
     const copy = await restored({ until: { ...theEnd, time: 1_000 } });
-    expect(copy.view(everything).life("a")?.state).toMatchObject({ closed: false, writerSeq: null });
+    expect(copy.view(everything).incarnation("a")?.state).toMatchObject({ closed: false, writerSeq: null });
     const early = await restored({ until: { ...theEnd, index: 2 } });
     expect(recordsOf(early, "a")).toEqual({ 0: 1, 1: 1, 2: 1 });
     expect(consumerOf(early, "a")).toEqual({ position: 3, lease: null });
@@ -141,7 +145,7 @@ it("a log that was itself being restored does not pass for a whole one", async (
   const copy = begun(memoryStorage());
   take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), { from: "another" }));
   expect(recordsOf(copy, "a")).toEqual(recordsOf(lived(), "a"));
-  expect(copy.view(everything).life("a")?.state.restored).toMatchObject({ denseFrom: 0 });
+  expect(copy.view(everything).incarnation("a")?.state.restored).toMatchObject({ denseFrom: 0 });
 });
 
 it("a log that was deleted before it was whole stays deleted", async () => {
@@ -157,7 +161,7 @@ it("a log that was deleted before it was whole stays deleted", async () => {
 
 it("logs can lose what would delete them", async () => {
   const ttl = async (keepsAll: boolean) =>
-    (await restored({ keepsAll })).view(everything).life("c")?.state.ttlSeconds;
+    (await restored({ keepsAll })).view(everything).incarnation("c")?.state.ttlSeconds;
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
 });
 
@@ -170,8 +174,8 @@ it("a restore up to a moment has the snapshot of that moment, and a copy of a fo
     const copy = begun(memoryStorage());
     take(copy, await stepsFrom(file, ...how));
     const view = copy.view(everything);
-    const life = view.life("a");
-    return life && (appSnapshotOf(life.id, view)?.before ?? "none");
+    const incarnation = view.incarnation("a");
+    return incarnation && (appSnapshotOf(incarnation.id, view)?.before ?? "none");
   };
   expect(await positionIn({})).toBe(4);
   expect(await positionIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);

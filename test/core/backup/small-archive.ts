@@ -1,7 +1,7 @@
 import { archival, nameOf, nextVolume } from "../../../src/core/log/archive.ts";
 import { concat } from "../../../src/core/log/bytes.ts";
 import { encodePart } from "../../../src/core/log/entry-codec.ts";
-import { allSlots, slotOfLife } from "../../../src/core/log/slot.ts";
+import { allSlots, slotOfLog } from "../../../src/core/log/slot.ts";
 import { toSeq, type Volume } from "../../../src/core/log/types.ts";
 import { crc32c } from "../../../src/core/raft/crc32c.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
@@ -31,14 +31,14 @@ export class SmallArchive {
   take(name: string, now: number, volumeBytes = 10): void {
     const last = lastIndex(this.storage);
     const view = this.storage.view(last);
-    const life = view.life(name);
-    if (life === null || life.deleted) return;
-    const subject = { life, tail: view.tail(life.id), view, now };
+    const incarnation = view.incarnation(name);
+    if (incarnation === null || incarnation.deleted) return;
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
     const span = nextVolume(subject, { afterBytes: 1, afterAgeMs: null }, volumeBytes);
     if (span === null) return;
     const [from, until] = [toSeq(span.from), toSeq(span.until)];
     const limits = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY };
-    const entries = this.storage.batchEntries({ log: life.id, from, until, ...limits, upTo: last });
+    const entries = this.storage.batchEntries({ log: incarnation.id, from, until, ...limits, upTo: last });
     const pieces = entries.map((entry) => encodePart([entry]));
     const parts = entries.map((entry, at) => {
       const { start, count, timestamp } = toStoredBatch(entry);
@@ -50,12 +50,12 @@ export class SmallArchive {
         checksum: crc32c(piece),
       };
     });
-    const bytes = view.batchAt(life.id, until - 1)?.bytes ?? 0;
+    const bytes = view.batchAt(incarnation.id, until - 1)?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const volume: Volume = { slot: slotOfLife(life), term: 1, from, until, bytes, timestamp, parts };
-    const entry = archival(life.id, volume, view, now);
+    const volume: Volume = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, parts };
+    const entry = archival(incarnation.id, volume, view, now);
     if (entry === null) throw new Error("the volume does not fit");
-    this.#objects.set(nameOf(life.id, volume), concat(pieces));
+    this.#objects.set(nameOf(incarnation.id, volume), concat(pieces));
     this.storage.write(persist({ append: [command(last + 1, entry)] }));
   }
 

@@ -142,7 +142,7 @@ describe("a backup", () => {
     const monday = await backedUp(api);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
     await done(api.sendJson("PUT", `/v1/logs/${middle}`, { fork: { source: high } }));
-    // The first shard's clock was ahead, so the times of the two lives can't tell which is newer.
+    // The first shard's clock was ahead, so the times of the two incarnations can't tell which is newer.
     cluster.split();
     for (const id of [1, 2, 3]) cluster.fleet.host(`main~8/${id}`).setBack(900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));

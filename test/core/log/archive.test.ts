@@ -17,8 +17,9 @@ const filled = (create?: Command): Storage => fill(memoryStorage(), create);
 describe("the next volume", () => {
   const next = (storage: Storage, rule: ArchiveRule, volumeBytes = 3 * batchBytes, now = 200) => {
     const view = storage.view(everything);
-    const life = view.life("a");
-    const span = life && nextVolume({ life, tail: view.tail(log), view, now }, rule, volumeBytes);
+    const incarnation = view.incarnation("a");
+    const span =
+      incarnation && nextVolume({ incarnation, tail: view.tail(log), view, now }, rule, volumeBytes);
     return span && [span.from, span.until];
   };
 
@@ -57,7 +58,7 @@ describe("a volume becomes a part of its log", () => {
     const storage = filled();
     expect(archive(storage, volumeOf(0, 6))).toBe(true);
     const view = storage.view(everything);
-    expect(view.life("a")).toMatchObject({ id: 1, state: { archived: 6 } });
+    expect(view.incarnation("a")).toMatchObject({ id: 1, state: { archived: 6 } });
     expect(view.tail(log)).toMatchObject({ seq: 20, timestamp: 100 });
     expect(view.volumes(log, 0, 9)).toEqual([volumeOf(0, 6)]);
     expect(archive(storage, volumeOf(0, 6, 2))).toBe(false);

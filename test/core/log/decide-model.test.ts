@@ -51,7 +51,7 @@ interface Done {
   readonly closes: boolean;
 }
 
-/** All lives of a log's name, in the simplest form. */
+/** All incarnations of a log's name, in the simplest form. */
 class ModelLog {
   exists = false;
   tail = 0;
@@ -88,7 +88,7 @@ class ModelLog {
   #create(now: number): object {
     const fresh = !this.exists;
     if (fresh) {
-      // A new life does not depend on the clocks of the old ones.
+      // A new incarnation does not depend on the clocks of the old ones.
       this.time = now;
       this.done.clear();
       this.fenced = null;

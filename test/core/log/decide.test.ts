@@ -40,14 +40,14 @@ describe("create", () => {
     expect(decision).toMatchObject({ kind: "answer", outcome: { kind: "created", fresh: false, tail: 3 } });
   });
 
-  it("after a delete continues where the old life ended, but has its own time, as a clock may have been ahead", () => {
+  it("after a delete continues where the old incarnation ended, but has its own time, as a clock may have been ahead", () => {
     const decision = decideAfter([create, appendTo("a", { count: 3 }), remove], create, 500);
     expect(decision).toMatchObject({ kind: "propose", entry: madeLog("a", 3, 500) });
   });
 });
 
 describe("delete", () => {
-  it("closes the life at its tail", () => {
+  it("closes the incarnation at its tail", () => {
     const decision = decideAfter([create, appendTo("a", { count: 3 })], remove);
     const entry = { ...remove, log: 1, start: 3, timestamp: 2_000 };
     expect(decision).toMatchObject({ kind: "propose", entry });
@@ -60,7 +60,7 @@ describe("delete", () => {
 });
 
 describe("append", () => {
-  it("goes to the tail of the newest life", () => {
+  it("goes to the tail of the newest incarnation", () => {
     const decision = decideAfter([create, appendTo("a", { count: 3 }), remove, create], append({ count: 2 }));
     expect(decision).toMatchObject({
       kind: "propose",
@@ -151,7 +151,7 @@ describe("a producer", () => {
     expect(decided(by(4, 2), 0)).toMatchObject({ outcome: { refusal: { reason: "sequence-mismatch" } } });
   });
 
-  it("is unknown to a new life", () => {
+  it("is unknown to a new incarnation", () => {
     const recreated = [...twice, remove, create];
     expect(decideAfter(recreated, append({ producer: by(4, 0) })).kind).toBe("propose");
     expect(decideAfter(recreated, append({ producer: by(4, 2) }))).toEqual(gap(0, 2));

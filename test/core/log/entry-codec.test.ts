@@ -44,7 +44,7 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
     }),
   ),
   restored: fc.option(fc.record({ from: text, denseFrom: fc.option(seq), until: fc.option(seq) })),
-  changedAt: fc.record({ life: natural, fencingToken: natural, settings: natural }),
+  changedAt: fc.record({ incarnation: natural, fencingToken: natural, settings: natural }),
 });
 
 const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });

@@ -42,7 +42,7 @@ describe("an append that may create its log", () => {
     expect(decideAfter([timed], first())).toEqual(over);
   });
 
-  it("is not overtaken by another first append, but by a later life", () => {
+  it("is not overtaken by another first append, but by a later incarnation", () => {
     const late = (...earlier: Command[]) => decideAfter(earlier, first(), 2_000, 500);
     expect(late(first())).toMatchObject({ entry: { kind: "append", start: 1 } });
     expect(late(first(), remove, createCommand("a"))).toEqual(refused({ reason: "overtaken" }));

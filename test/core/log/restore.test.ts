@@ -60,9 +60,12 @@ describe("a log that is restored", () => {
       step(batch(5, 20), "a", "other"),
       step(finish(5), "a", "other"),
     ];
-    for (const lives of [earlier, [...earlier, ...again, remove]]) {
-      expect(outcomeAfter(lives, createCommand("a"))).toMatchObject({ fresh: true, tail: 50 });
-      expect(outcomeAfter(lives, step(begin(5), "a", "third"))).toMatchObject({ kind: "restored", tail: 5 });
+    for (const incarnations of [earlier, [...earlier, ...again, remove]]) {
+      expect(outcomeAfter(incarnations, createCommand("a"))).toMatchObject({ fresh: true, tail: 50 });
+      expect(outcomeAfter(incarnations, step(begin(5), "a", "third"))).toMatchObject({
+        kind: "restored",
+        tail: 5,
+      });
     }
   });
 

@@ -13,12 +13,12 @@ import {
   shardCounts,
   shardNameAt,
   slotOf,
-  slotOfLife,
+  slotOfLog,
   slotToStore,
 } from "../../../src/core/log/slot.ts";
 import { plainState } from "../../../src/core/log/state.ts";
 import { type LogState, toSeq } from "../../../src/core/log/types.ts";
-import type { Life } from "../../../src/core/log/view.ts";
+import type { Incarnation } from "../../../src/core/log/view.ts";
 import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
@@ -98,20 +98,24 @@ describe("the shard of a log", () => {
   const upper = { from: 0x8000, until: SLOTS };
   const [id, start] = [toIndex(1), toSeq(0)];
   const fork = { source: id, sourceName: "a", anchor: start, subOffset: 0, lineage: [], slot: 0x9000 };
-  const lifeOf = (name: string, state: Partial<LogState> = {}): Life => ({
+  const incarnationOf = (name: string, state: Partial<LogState> = {}): Incarnation => ({
     ...{ id, index: id, name, deleted: false },
     state: { ...plainState(start, 0), ...state },
   });
 
   it("has the slot of its name, or the slot that it stores", () => {
-    const lives = [lifeOf("orders"), lifeOf("orders", { slot: 0x8000 }), lifeOf("orders", { fork })];
-    expect(lives.map(slotOfLife)).toEqual([slotOf("orders"), 0x8000, 0x9000]);
-    expect(lives.map((life) => holds(lower, life))).toEqual([true, false, false]);
-    expect(lives.map((life) => holds(upper, life))).toEqual([false, true, true]);
+    const incarnations = [
+      incarnationOf("orders"),
+      incarnationOf("orders", { slot: 0x8000 }),
+      incarnationOf("orders", { fork }),
+    ];
+    expect(incarnations.map(slotOfLog)).toEqual([slotOf("orders"), 0x8000, 0x9000]);
+    expect(incarnations.map((incarnation) => holds(lower, incarnation))).toEqual([true, false, false]);
+    expect(incarnations.map((incarnation) => holds(upper, incarnation))).toEqual([false, true, true]);
   });
 
   it("is any shard for a system log", () => {
-    expect([lower, upper].map((slots) => holds(slots, lifeOf(TENANTS_LOG)))).toEqual([true, true]);
+    expect([lower, upper].map((slots) => holds(slots, incarnationOf(TENANTS_LOG)))).toEqual([true, true]);
     expect(slotToStore(TENANTS_LOG, { slots: upper, slot: 0x9000 })).toEqual({});
   });
 
@@ -125,8 +129,11 @@ describe("the shard of a log", () => {
     const storage = memoryStorage();
     storage.prepare(bootstrapIdentity("main", 1, ["weur"]));
     const view = storage.view(id);
-    const life = { ...lifeOf("orders", { fork }), deleted: true };
-    expect([lower, upper].map((slots) => movedTo("orders", life, view, slots))).toEqual([0x9000, null]);
+    const incarnation = { ...incarnationOf("orders", { fork }), deleted: true };
+    expect([lower, upper].map((slots) => movedTo("orders", incarnation, view, slots))).toEqual([
+      0x9000,
+      null,
+    ]);
     expect(movedTo("orders", null, view, lower)).toBeNull();
   });
 });

@@ -18,8 +18,8 @@ function swept(create: Command, times: readonly number[], now: number, name = "a
   for (const time of times) run(storage, [appendTo("a", { count: 2 })], { now: time });
   if (name !== "a") run(storage, [forkOf("a", name, 3), appendTo(name)], { now: times.at(-1) ?? 0 });
   const view = storage.view(everything);
-  const life = view.life(name);
-  return life && sweep({ life, tail: view.tail(life.id), view, now });
+  const incarnation = view.incarnation(name);
+  return incarnation && sweep({ incarnation, tail: view.tail(incarnation.id), view, now });
 }
 
 const earliest = (entry: LogEntry | null) => entry?.kind === "alter" && entry.state.earliest;

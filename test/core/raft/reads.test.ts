@@ -70,7 +70,7 @@ describe("with only a majority, an entry confirms reads", () => {
     expect([leader.reads.length, leader.state.lastIndex]).toEqual([1, 3]);
   });
 
-  test.each([1, 2])("so an old life of node %i, which can't write, confirms none", (id) => {
+  test.each([1, 2])("so an old instance of node %i, which can't write, confirms none", (id) => {
     const { cluster, leader } = settled();
     cluster.partition([1, 2]);
     leader.read();

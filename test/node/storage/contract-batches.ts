@@ -74,7 +74,7 @@ export function batchesContract(withStorage: WithStorage): void {
       expect([0, bytes, 2 * bytes - 1, 2 * bytes].map(count)).toEqual([1, 1, 1, 2]);
     }));
 
-  it("of a new life begin where the deleted one ended", () =>
+  it("of a new incarnation begin where the deleted one ended", () =>
     withStorage((storage) => {
       four(storage);
       run(storage, [createCommand("a"), appendTo("a", { count: 5 })]);

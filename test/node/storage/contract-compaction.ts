@@ -49,26 +49,30 @@ export function compactionContract(withStorage: WithStorage): void {
       expect([3, 4, 5].map((index) => storage.term(toIndex(index)))).toEqual([1, null, 1]);
     }));
 
-  it("the end of a deleted log stays, because the next life continues there", () =>
+  it("the end of a deleted log stays, because the next incarnation continues there", () =>
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a", { count: 3 }), appendTo("a"), remove, appendTo("a")]);
       compactTo(storage, 4);
       storage.removeDead(100);
       expect(indexes(storage)).toEqual([4]);
-      expect(storage.view(everything).life("a")).toMatchObject({ id: 1, deleted: true, state: { start: 0 } });
+      expect(storage.view(everything).incarnation("a")).toMatchObject({
+        id: 1,
+        deleted: true,
+        state: { start: 0 },
+      });
       expect(storage.view(everything).tail(toIndex(1)).seq).toBe(4);
       run(storage, [create, appendTo("a")]);
-      expect(storage.view(everything).life("a")).toMatchObject({
+      expect(storage.view(everything).incarnation("a")).toMatchObject({
         id: 5,
         deleted: false,
         state: { start: 4 },
       });
     }));
 
-  it("of several lives of a name only the newest stays, with all its rows", () =>
+  it("of several incarnations of a name only the newest stays, with all its rows", () =>
     withStorage((storage) => {
-      const life = [create, appendTo("a"), remove];
-      run(begun(storage), [...life, ...life, create, appendTo("a", { count: 2, fill: 7 })]);
+      const incarnation = [create, appendTo("a"), remove];
+      run(begun(storage), [...incarnation, ...incarnation, create, appendTo("a", { count: 2, fill: 7 })]);
       compactTo(storage, 8);
       storage.removeDead(100);
       expect(indexes(storage)).toEqual([7, 8]);
@@ -93,8 +97,8 @@ export function compactionContract(withStorage: WithStorage): void {
 
   it.each([1, 2, 3])("%i rows at a time give the same result, and the last call reports it", (rowsMax) =>
     withStorage((storage) => {
-      const life = [create, appendTo("a"), appendTo("a"), appendTo("a"), remove];
-      run(begun(storage), [...life, ...life, create]);
+      const incarnation = [create, appendTo("a"), appendTo("a"), appendTo("a"), remove];
+      run(begun(storage), [...incarnation, ...incarnation, create]);
       compactTo(storage, 11);
       const counts = [indexes(storage).length];
       for (let runs = 0; !storage.removeDead(rowsMax) && runs < 100; runs++)
@@ -110,7 +114,7 @@ export function compactionContract(withStorage: WithStorage): void {
   const timed = (command: CreateCommand): CreateCommand => ({ ...command, settings: ending });
 
   it.each([100, 4, 3])(
-    "an old life that ended without an entry is removed completely, %i rows at a time",
+    "an old incarnation that ended without an entry is removed completely, %i rows at a time",
     (rowsMax) =>
       withStorage((storage) => {
         const six = Array.from({ length: 6 }, () => appendTo("a"));
@@ -138,7 +142,7 @@ export function compactionContract(withStorage: WithStorage): void {
     }),
   );
 
-  it("a life without its first row still causes the removal of earlier lives", () =>
+  it("an incarnation without its first row still causes the removal of earlier incarnations", () =>
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a"), remove, create]);
       const fenced = command(5, changedLog("a", toIndex(4), 1));
@@ -236,21 +240,27 @@ export function compactionContract(withStorage: WithStorage): void {
     }),
   );
 
-  it.each([100, 1])("lives that later parts of a snapshot omit are removed, %i rows at a time", (rowsMax) =>
-    withStorage((storage) => {
-      const value = Uint8Array.of(1);
-      const document: Command = { kind: "document", name: "a", key: "k", value, expectedVersion: null };
-      run(begun(storage), [create, appendTo("a"), document, appendTo("a"), remove, create, appendTo("a")]);
-      const rows = storage.entries(toIndex(2), toIndex(7), 10_000);
-      storage.write(persist({ truncateFrom: toIndex(1) }));
-      const mark = { term: 1, readableIndex: toIndex(6) };
-      storage.write(persist({ snapshot: { mark: { ...mark, index: toIndex(4) }, rows: rows.slice(0, 3) } }));
-      storage.write(persist({ snapshot: { mark: { ...mark, index: toIndex(6) }, rows: rows.slice(4, 5) } }));
-      storage.write(persist({ append: rows.slice(5) }));
-      storage.write(persist({ snapshot: { mark: { ...mark, index: toIndex(7) }, rows: [] } }));
-      removeAllDead(storage, rowsMax);
-      expect(indexes(storage)).toEqual([6, 7]);
-    }),
+  it.each([100, 1])(
+    "incarnations that later parts of a snapshot omit are removed, %i rows at a time",
+    (rowsMax) =>
+      withStorage((storage) => {
+        const value = Uint8Array.of(1);
+        const document: Command = { kind: "document", name: "a", key: "k", value, expectedVersion: null };
+        run(begun(storage), [create, appendTo("a"), document, appendTo("a"), remove, create, appendTo("a")]);
+        const rows = storage.entries(toIndex(2), toIndex(7), 10_000);
+        storage.write(persist({ truncateFrom: toIndex(1) }));
+        const mark = { term: 1, readableIndex: toIndex(6) };
+        storage.write(
+          persist({ snapshot: { mark: { ...mark, index: toIndex(4) }, rows: rows.slice(0, 3) } }),
+        );
+        storage.write(
+          persist({ snapshot: { mark: { ...mark, index: toIndex(6) }, rows: rows.slice(4, 5) } }),
+        );
+        storage.write(persist({ append: rows.slice(5) }));
+        storage.write(persist({ snapshot: { mark: { ...mark, index: toIndex(7) }, rows: [] } }));
+        removeAllDead(storage, rowsMax);
+        expect(indexes(storage)).toEqual([6, 7]);
+      }),
   );
 
   it("rows of a snapshot have gaps, and the log ends at its mark", () =>
@@ -267,7 +277,7 @@ export function compactionContract(withStorage: WithStorage): void {
       expect(() => storage.entries(toIndex(3), everything, 100)).toThrow("entry 3 is missing");
     }));
 
-  it("a life may lack its first row after a snapshot, and is removed later like any other", () =>
+  it("an incarnation may lack its first row after a snapshot, and is removed later like any other", () =>
     withStorage((storage) => {
       const mark = { index: toIndex(2), term: 1, readableIndex: toIndex(5) };
       begun(storage).write(persist({ snapshot: { mark, rows: [] } }));
@@ -321,7 +331,7 @@ function seen(storage: Storage): unknown {
   const range = { from: toSeq(0), until: toSeq(9), recordsMax: 9, bytesMax: 999, upTo: everything };
   return {
     batches: storage.batchEntries({ log, ...range }).map(toStoredBatch),
-    life: view.life("a"),
+    incarnation: view.incarnation("a"),
     tail: view.tail(log),
     ends: [0, 1, 2, 3].map((seq) => view.batchAt(log, seq)),
     produced: [view.lastBatch(log, "p"), view.batch(log, "p", 0, 0)],

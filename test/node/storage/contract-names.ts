@@ -42,7 +42,7 @@ export function namesContract(withStorage: WithStorage): void {
       expect(listed(storage, { prefix: "b", after: "a" })).toEqual(["b"]);
     }));
 
-  it("a name is listed again with a new life", () =>
+  it("a name is listed again with a new incarnation", () =>
     withStorage((storage) => {
       create(begun(storage), ["a"]);
       run(storage, [{ kind: "delete", name: "a" }]);
@@ -52,15 +52,15 @@ export function namesContract(withStorage: WithStorage): void {
       expect(listed(storage, { upTo: 2 })).toEqual([]);
     }));
 
-  it("with their newest lives and ends, in the order in which they are asked for", () =>
+  it("with their newest incarnations and ends, in the order in which they are asked for", () =>
     withStorage((storage) => {
       create(begun(storage), ["a", "b", "c"]);
       run(storage, [appendTo("a"), { kind: "delete", name: "b" }, createCommand("b"), appendTo("a")]);
       const asked = ["b", "nowhere", "a"];
       for (const upTo of [1, 2, 4, 5, 6, 7].map(toIndex)) {
         const view = storage.view(upTo);
-        const lives = asked.flatMap((name) => view.life(name) ?? []);
-        const heads = lives.map((life) => ({ life, tail: view.tail(life.id) }));
+        const incarnations = asked.flatMap((name) => view.incarnation(name) ?? []);
+        const heads = incarnations.map((incarnation) => ({ incarnation, tail: view.tail(incarnation.id) }));
         expect(storage.heads(asked, upTo)).toEqual(heads);
       }
     }));
@@ -94,7 +94,7 @@ export function namesContract(withStorage: WithStorage): void {
       expect(touched(5, 7)).toEqual([1, 3]);
     }));
 
-  it("a new life also touches the life before it, which may have ended by its time alone", () =>
+  it("a new incarnation also touches the incarnation before it, which may have ended by its time alone", () =>
     withStorage((storage) => {
       const timed = createCommand("a", { settings: { ...plainSettings, expiresAt: 1_500 } });
       run(begun(storage), [timed, createCommand("b"), appendTo("a")], { now: 1_000 });

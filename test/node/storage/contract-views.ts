@@ -6,20 +6,26 @@ import { appendTo, begun, everything, forkOf, persist, run, type WithStorage } f
 
 /** State that is read from the rows up to an index. */
 export function viewsContract(withStorage: WithStorage): void {
-  it("has a name's newest life, as of an index", () =>
+  it("has a name's newest incarnation, as of an index", () =>
     withStorage((storage) => {
       run(begun(storage), [createCommand("a"), appendTo("a", { count: 2 })], { now: 10 });
       run(storage, [{ kind: "delete", name: "a" }], { now: 20 });
       run(storage, [createCommand("a")], { now: 30 });
-      const life = (upTo: number) => storage.view(toIndex(upTo)).life("a");
-      expect(life(0)).toBeNull();
+      const incarnation = (upTo: number) => storage.view(toIndex(upTo)).incarnation("a");
+      expect(incarnation(0)).toBeNull();
       const first = { id: 1, name: "a", state: plainState(toSeq(0), 10) };
-      expect(life(2)).toEqual({ ...first, deleted: false, index: 1 });
-      const changedAt = { ...first.state.changedAt, life: 20 };
+      expect(incarnation(2)).toEqual({ ...first, deleted: false, index: 1 });
+      const changedAt = { ...first.state.changedAt, incarnation: 20 };
       const ended = { ...first, state: { ...first.state, changedAt } };
-      expect(life(3)).toEqual({ ...ended, deleted: true, index: 3 });
-      expect(life(4)).toEqual({ ...first, id: 4, deleted: false, index: 4, state: plainState(toSeq(2), 30) });
-      expect(storage.view(everything).life("b")).toBeNull();
+      expect(incarnation(3)).toEqual({ ...ended, deleted: true, index: 3 });
+      expect(incarnation(4)).toEqual({
+        ...first,
+        id: 4,
+        deleted: false,
+        index: 4,
+        state: plainState(toSeq(2), 30),
+      });
+      expect(storage.view(everything).incarnation("b")).toBeNull();
     }));
 
   it("has a log's tail, as of an index", () =>
@@ -66,7 +72,7 @@ export function viewsContract(withStorage: WithStorage): void {
         { kind: "trim", name: "a", before: 3 },
         appendTo("a", { closes: true, producer: { id: "p", epoch: 1, seq: 0 } }),
       ]);
-      const state = (upTo: number) => storage.view(toIndex(upTo)).lifeOf(toIndex(1));
+      const state = (upTo: number) => storage.view(toIndex(upTo)).incarnationOf(toIndex(1));
       expect(state(0)).toBeNull();
       expect(state(2)).toMatchObject({ index: 1, state: { earliest: 0, closed: false } });
       expect(state(3)).toMatchObject({ index: 3, state: { earliest: 3, closed: false } });
@@ -141,15 +147,15 @@ export function viewsContract(withStorage: WithStorage): void {
       expect(swept(0, 9, 4).map(([name]) => name)).toEqual(["ttl", "kept", "gone"]);
     }));
 
-  it("a truncation undoes lives, tails and producers", () =>
+  it("a truncation undoes incarnations, tails and producers", () =>
     withStorage((storage) => {
       run(begun(storage), [createCommand("a"), appendTo("a")]);
       const producer = { id: "p", epoch: 0, seq: 0 };
       run(storage, [appendTo("a", { producer }), { kind: "delete", name: "a" }, createCommand("b")]);
       storage.write(persist({ truncateFrom: toIndex(3) }));
       const view = storage.view(everything);
-      expect(view.life("a")).toMatchObject({ deleted: false });
-      expect(view.life("b")).toBeNull();
+      expect(view.incarnation("a")).toMatchObject({ deleted: false });
+      expect(view.incarnation("b")).toBeNull();
       expect(view.tail(toIndex(1)).seq).toBe(1);
       expect(view.lastBatch(toIndex(1), "p")).toBeNull();
     }));

@@ -58,7 +58,7 @@ function outcomeOf<T>(read: () => T): T | "damaged" {
 }
 
 const [a, b] = ["a", "b"].map(
-  (name) => new SqliteStorage(sound).view(everything).life(name)?.id ?? toIndex(0),
+  (name) => new SqliteStorage(sound).view(everything).incarnation(name)?.id ?? toIndex(0),
 );
 const range = { prefix: "", after: null, limit: 99, upTo: everything };
 
@@ -66,7 +66,7 @@ const range = { prefix: "", after: null, limit: 99, upTo: everything };
 const reads: readonly ((storage: Storage) => unknown)[] = [
   ...indexes.map((index) => (storage: Storage) => storage.term(index)),
   ...[a, b].flatMap((log = toIndex(0)) => [
-    (storage: Storage) => storage.view(everything).lifeOf(log),
+    (storage: Storage) => storage.view(everything).incarnationOf(log),
     (storage: Storage) => storage.view(everything).tail(log),
     (storage: Storage) => storage.view(everything).forksOf(log),
     (storage: Storage) => storage.view(everything).batchAt(log, 1),

@@ -28,7 +28,7 @@ export type Step =
   /** Compacts all but this many of the last entries. */
   | { readonly kind: "compact"; readonly tail: number }
   | { readonly kind: "remove dead"; readonly rowsMax: number }
-  /** A snapshot that ends this far after the log, with or without a new life of a log in it. */
+  /** A snapshot that ends this far after the log, with or without a new incarnation of a log in it. */
   | { readonly kind: "install"; readonly distance: number; readonly hasRow: boolean }
   /** Removes this many of the last entries, if there are so many. */
   | { readonly kind: "truncate"; readonly entries: number }
@@ -258,13 +258,14 @@ export function readable(storage: Storage): unknown {
     const page = evaluate({ kind: "page", name, ...all }, storage, upTo);
     const batches =
       page.kind === "page" ? page.batches.map(({ records, ...rest }) => [rest, ...records]) : [];
-    const life = view.life(name);
+    const incarnation = view.incarnation(name);
     return {
       described: evaluate({ kind: "describe", name }, storage, upTo),
       page: { ...page, batches },
-      tail: life && view.tail(life.id),
-      held: life && isHeld(life.id, view),
-      producers: life && !life.deleted && producers.map((id) => view.lastBatch(life.id, id)),
+      tail: incarnation && view.tail(incarnation.id),
+      held: incarnation && isHeld(incarnation.id, view),
+      producers:
+        incarnation && !incarnation.deleted && producers.map((id) => view.lastBatch(incarnation.id, id)),
     };
   });
 }
@@ -287,29 +288,34 @@ export function dump(storage: Storage): unknown {
 
 function dumpLogs(storage: Storage, upTo: Index): unknown {
   const view = storage.view(upTo);
-  const lives = logNames.flatMap((each) => view.life(each) ?? []);
+  const incarnations = logNames.flatMap((each) => view.incarnation(each) ?? []);
   return {
-    lives,
+    incarnations,
     names: [
       storage.names({ prefix: "", after: null, limit: 9, upTo }),
       storage.names({ prefix: "a", after: "a", limit: 1, upTo }),
     ],
-    tails: lives.map((life) => view.tail(life.id)),
-    producers: lives.flatMap((life) =>
+    tails: incarnations.map((incarnation) => view.tail(incarnation.id)),
+    producers: incarnations.flatMap((incarnation) =>
       producers.map((id) => [
-        view.lastBatch(life.id, id),
-        view.batch(life.id, id, 1, 1),
-        view.batch(life.id, id, 0, 0),
+        view.lastBatch(incarnation.id, id),
+        view.batch(incarnation.id, id, 1, 1),
+        view.batch(incarnation.id, id, 0, 0),
       ]),
     ),
-    states: lives.map((life) => [view.lifeOf(life.id), view.forksOf(life.id).toSorted((a, b) => a - b)]),
-    marks: lives.flatMap((life) => [0, 2, 5, 9].map((seq) => view.batchAt(life.id, seq))),
-    documents: lives.map(({ id: log }) => [
+    states: incarnations.map((incarnation) => [
+      view.incarnationOf(incarnation.id),
+      view.forksOf(incarnation.id).toSorted((a, b) => a - b),
+    ]),
+    marks: incarnations.flatMap((incarnation) =>
+      [0, 2, 5, 9].map((seq) => view.batchAt(incarnation.id, seq)),
+    ),
+    documents: incarnations.map(({ id: log }) => [
       storage.documents({ log, prefix: "", after: null, limit: 2, upTo }).map(dumpDocument),
       storage.documents({ log, prefix: "k", after: "k", limit: 9, upTo }).map(dumpDocument),
     ]),
     swept: [storage.swept(toIndex(0), 9, upTo), storage.swept(toIndex(3), 1, upTo)],
-    batches: lives.flatMap(({ id: log, state: { start } }) =>
+    batches: incarnations.flatMap(({ id: log, state: { start } }) =>
       [0, 1, 3].map((skip) => {
         const from = toSeq(start + skip);
         const until = toSeq(start + 9);

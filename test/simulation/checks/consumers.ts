@@ -1,7 +1,7 @@
 import { consumerKey, decodeConsumer } from "../../../src/core/log/documents.ts";
 import type { Consumer, Lease } from "../../../src/core/log/outcome.ts";
 import { require } from "./finding.ts";
-import type { ReplayedLife } from "./replayed-life.ts";
+import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /** A write of a consumer that was acknowledged. */
 export interface ConsumerWrite {
@@ -23,10 +23,10 @@ export interface ConsumerSighting {
  * An entry of a consumer follows from the one before. While there is a lease by the clock of the leader that made it,
  * it goes to no other holder. Nothing moves a position back, because no client here asks for that.
  */
-export function requireNext(life: ReplayedLife, key: string, index: number): void {
-  const before = consumerAt(life, key, index - 1);
-  const after = consumerAt(life, key, index);
-  const lease = leaseBefore(life, key, index);
+export function requireNext(incarnation: ReplayedIncarnation, key: string, index: number): void {
+  const before = consumerAt(incarnation, key, index - 1);
+  const after = consumerAt(incarnation, key, index);
+  const lease = leaseBefore(incarnation, key, index);
   const isKept = lease === null || after?.lease === null || after?.lease.holder === lease.holder;
   require(isKept, "leases exclude", () =>
     `entry ${index} gives ${after?.lease?.holder} the lease that ${lease?.holder} has until ${lease?.until}`);
@@ -36,30 +36,33 @@ export function requireNext(life: ReplayedLife, key: string, index: number): voi
 }
 
 /** A write that was acknowledged is in the log, and its client had the lease if there was one. */
-export function judgeWrite(life: ReplayedLife, write: ConsumerWrite): void {
+export function judgeWrite(incarnation: ReplayedIncarnation, write: ConsumerWrite): void {
   const { consumer, holder, isMoveUnderLease, written } = write;
   const { version } = written;
   const key = consumerKey(consumer);
-  const after = consumerAt(life, key, version);
+  const after = consumerAt(incarnation, key, version);
   require(isSame(after, written), "acknowledged for ever", () =>
     `consumer ${consumer} of entry ${version} is ${JSON.stringify(after)}, not ${JSON.stringify(written)}`);
-  const lease = leaseBefore(life, key, version);
+  const lease = leaseBefore(incarnation, key, version);
   const mayWrite = lease === null ? !isMoveUnderLease : lease.holder === holder;
   require(mayWrite, "leases exclude", () =>
     `${holder} wrote entry ${version}, and the lease was that of ${lease?.holder ?? "no one"}`);
 }
 
-export function judgeSighting(life: ReplayedLife, { consumer, index, seen }: ConsumerSighting): void {
-  const was = consumerAt(life, consumerKey(consumer), index);
+export function judgeSighting(
+  incarnation: ReplayedIncarnation,
+  { consumer, index, seen }: ConsumerSighting,
+): void {
+  const was = consumerAt(incarnation, consumerKey(consumer), index);
   require(isSame(was, seen), "as of an index", () =>
     `consumer ${consumer} at entry ${index}: ${JSON.stringify(seen)}, not ${JSON.stringify(was)}`);
 }
 
 /** Whether a lease was over before its holder gave it back, and another took it. */
-export function hasPassedOn(life: ReplayedLife, key: string): boolean {
-  const leases = life.documents
+export function hasPassedOn(incarnation: ReplayedIncarnation, key: string): boolean {
+  const leases = incarnation.documents
     .filter((document) => document.key === key)
-    .map(({ index }) => consumerAt(life, key, index)?.lease ?? null);
+    .map(({ index }) => consumerAt(incarnation, key, index)?.lease ?? null);
   return leases.some((lease, i) => {
     const before = leases[i - 1] ?? null;
     return before !== null && lease !== null && lease.holder !== before.holder;
@@ -67,16 +70,16 @@ export function hasPassedOn(life: ReplayedLife, key: string): boolean {
 }
 
 /** The lease that was there when the leader decided on the entry at `index`, by its clock. */
-function leaseBefore(life: ReplayedLife, key: string, index: number): Lease | null {
-  const lease = consumerAt(life, key, index - 1)?.lease ?? null;
-  const madeAt = life.document(key, index)?.madeAt ?? Number.NaN;
+function leaseBefore(incarnation: ReplayedIncarnation, key: string, index: number): Lease | null {
+  const lease = consumerAt(incarnation, key, index - 1)?.lease ?? null;
+  const madeAt = incarnation.document(key, index)?.madeAt ?? Number.NaN;
   // One that would last much longer than it was asked for was taken by a clock that was ahead.
   const leftMs = lease === null ? 0 : lease.until - madeAt;
   return leftMs > 0 && leftMs <= (lease?.ms ?? 0) * 1.1 ? lease : null;
 }
 
-function consumerAt(life: ReplayedLife, key: string, index: number): Consumer | null {
-  const document = life.document(key, index);
+function consumerAt(incarnation: ReplayedIncarnation, key: string, index: number): Consumer | null {
+  const document = incarnation.document(key, index);
   if (document === null || document.value === null) return null;
   return { ...decodeConsumer(document.value), version: document.index };
 }

@@ -22,11 +22,11 @@ export interface Registers {
   readonly decisions: DecisionRegister;
 }
 
-/** The step that a message leaves in. Both are false unless it is the step of an old life. */
+/** The step that a message leaves in. Both are false unless it is the step of an old instance. */
 export interface Sender {
-  /** That life still reads its storage. */
+  /** That instance still reads its storage. */
   readonly isStale: boolean;
-  /** That life is about to write new entries. */
+  /** That instance is about to write new entries. */
   readonly hasUnwritten: boolean;
 }
 
@@ -121,7 +121,7 @@ export class Departures {
   /**
    * A replaced object may still lead, and learn that a majority has an entry of its own term. It must find out that it was replaced
    * before it tells of that commit. There are two exceptions: it still reads its storage, or it brings entries to some peer, which it
-   * writes just behind its messages. The commit is then a true one: the object's next life has the entry too, and votes for no
+   * writes just behind its messages. The commit is then a true one: the object's next instance has the entry too, and votes for no
    * candidate without it.
    */
   #isOnQuorum(node: ObservedNode, index: number, term: Term): boolean {

@@ -1,6 +1,6 @@
 import type { Entry } from "../../../src/core/raft/types.ts";
 import type { Replay } from "./replay.ts";
-import type { ReplayedLife } from "./replayed-life.ts";
+import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 interface Rows {
   /** False: only without its records. */
@@ -10,7 +10,7 @@ interface Rows {
 }
 
 /**
- * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest life's
+ * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest incarnation's
  * state, documents, volumes, and batches from the first record on that can be read and is in no volume.
  */
 export function liveRows(replay: Replay, index: number, entryAt: (index: number) => Entry): Rows {
@@ -22,36 +22,38 @@ export function liveRows(replay: Replay, index: number, entryAt: (index: number)
     break;
   }
   for (const name of replay.names.keys()) {
-    const life = replay.life(name, index);
-    if (life === null) continue;
-    for (const [row, isWhole] of rowsOf(life, index)) live.set(row, isWhole);
-    for (const batch of life.batches)
-      if (batch.producer !== null && batch.end <= life.state.archived) spare.add(batch.index);
+    const incarnation = replay.incarnation(name, index);
+    if (incarnation === null) continue;
+    for (const [row, isWhole] of rowsOf(incarnation, index)) live.set(row, isWhole);
+    for (const batch of incarnation.batches)
+      if (batch.producer !== null && batch.end <= incarnation.state.archived) spare.add(batch.index);
   }
   return { live, spare };
 }
 
-function rowsOf(life: ReplayedLife, index: number): ReadonlyMap<number, boolean> {
-  const needed = firstNeeded(life, index);
-  if (needed === Number.POSITIVE_INFINITY) return new Map([[life.stateIndex, true]]);
-  const documents = new Map(life.documents.map((document) => [document.key, document.index]));
-  const first = Math.max(needed, life.state.archived);
-  const batches = life.batches.filter((batch) => batch.end > first).map((batch) => batch.index);
-  const volumes = life.volumes.filter(({ volume }) => volume.until > needed).map((volume) => volume.index);
+function rowsOf(incarnation: ReplayedIncarnation, index: number): ReadonlyMap<number, boolean> {
+  const needed = firstNeeded(incarnation, index);
+  if (needed === Number.POSITIVE_INFINITY) return new Map([[incarnation.stateIndex, true]]);
+  const documents = new Map(incarnation.documents.map((document) => [document.key, document.index]));
+  const first = Math.max(needed, incarnation.state.archived);
+  const batches = incarnation.batches.filter((batch) => batch.end > first).map((batch) => batch.index);
+  const volumes = incarnation.volumes
+    .filter(({ volume }) => volume.until > needed)
+    .map((volume) => volume.index);
   // It identifies a retry, even if its records are trimmed or archived.
-  const lastOf = new Map(life.batches.map((batch) => [batch.producer, batch.index]));
+  const lastOf = new Map(incarnation.batches.map((batch) => [batch.producer, batch.index]));
   lastOf.delete(null);
-  const whole = [life.stateIndex, ...documents.values(), ...batches, ...volumes];
+  const whole = [incarnation.stateIndex, ...documents.values(), ...batches, ...volumes];
   return new Map([
     ...[...lastOf.values()].map((row) => [row, false] as const),
     ...whole.map((row) => [row, true] as const),
   ]);
 }
 
-/** The first record that readers of this life, or of forks of it, may ask for; infinite where there are none. */
-export function firstNeeded(life: ReplayedLife, index: number): number {
-  const own = life.isPresentAt(index) ? life.state.earliest : Number.POSITIVE_INFINITY;
-  const forks = life.forks.map((fork) => {
+/** The first record that readers of this incarnation, or of forks of it, may ask for; infinite where there are none. */
+export function firstNeeded(incarnation: ReplayedIncarnation, index: number): number {
+  const own = incarnation.isPresentAt(index) ? incarnation.state.earliest : Number.POSITIVE_INFINITY;
+  const forks = incarnation.forks.map((fork) => {
     const first = firstNeeded(fork, index);
     return first < fork.state.start ? first : Number.POSITIVE_INFINITY;
   });

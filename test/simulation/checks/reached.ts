@@ -3,28 +3,30 @@ import { isDeletable } from "../clients/log-names.ts";
 import type { Marks } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";
 import type { Replay } from "./replay.ts";
-import type { ReplayedLife } from "./replayed-life.ts";
+import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /** Counts the states of logs that are worth reaching. */
 export function countReached(replay: Replay, marks: Marks): void {
-  for (const life of [...replay.names.values()].flat())
-    for (const what of deedsOf(life)) marks.count(`reached: ${what}`);
+  for (const incarnation of [...replay.names.values()].flat())
+    for (const what of deedsOf(incarnation)) marks.count(`reached: ${what}`);
 }
 
-function deedsOf(life: ReplayedLife): readonly string[] {
-  const { source, state, name, documents } = life;
+function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {
+  const { source, state, name, documents } = incarnation;
   const consumers = new Set(documents.map(({ key }) => key).filter((key) => key.startsWith(CONSUMER_PREFIX)));
   const isForkedInside = source !== null && source.volumeStart(state.start) < state.start;
   return [
-    ...life.volumes.map(() => "records were archived"),
+    ...incarnation.volumes.map(() => "records were archived"),
     ...(isForkedInside ? ["a log was forked inside a volume"] : []),
     ...(source === null ? [] : ["a log was forked"]),
     ...(source?.source === undefined || source.source === null ? [] : ["a fork was forked"]),
-    ...(source !== null && source.endedAt < life.endedAt ? ["a fork outlived its source"] : []),
-    ...([...consumers].some((key) => hasPassedOn(life, key)) ? ["a lease passed to another holder"] : []),
+    ...(source !== null && source.endedAt < incarnation.endedAt ? ["a fork outlived its source"] : []),
+    ...([...consumers].some((key) => hasPassedOn(incarnation, key))
+      ? ["a lease passed to another holder"]
+      : []),
     ...(documents.some(({ key }) => key === APP_SNAPSHOT_KEY) ? ["an application saved its state"] : []),
     ...(state.closed ? ["a log was closed"] : []),
-    ...(!isDeletable(name) && Number.isFinite(life.endedAt) ? ["a log's time was over"] : []),
+    ...(!isDeletable(name) && Number.isFinite(incarnation.endedAt) ? ["a log's time was over"] : []),
     ...(!isDeletable(name) && state.earliest > state.start ? ["records were not retained any more"] : []),
   ];
 }

@@ -14,7 +14,7 @@ import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
 import { decodeBatch } from "../clients/payload.ts";
 import { requireNext } from "./consumers.ts";
 import { Finding, require } from "./finding.ts";
-import { ReplayedLife } from "./replayed-life.ts";
+import { ReplayedIncarnation } from "./replayed-incarnation.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
 /** A committed entry, and when its leader decided on it, ms since the epoch on that leader's clock. */
@@ -33,11 +33,11 @@ type Changing = Exclude<LogEntry, CreateEntry>;
 
 /** All logs, rebuilt from the committed entries alone, each of which must follow from those before. */
 export class Replay {
-  /** The lives of each name, in order. */
-  readonly names = new Map<string, ReplayedLife[]>();
+  /** The incarnations of each name, in order. */
+  readonly names = new Map<string, ReplayedIncarnation[]>();
   /** All batches, by the index of their entries. */
   readonly batches = new Map<number, ReplayedBatch>();
-  readonly #lives = new Map<number, ReplayedLife>();
+  readonly #incarnations = new Map<number, ReplayedIncarnation>();
   readonly #committed: (index: number) => Committed;
   #index = 0;
 
@@ -54,49 +54,49 @@ export class Replay {
     }
   }
 
-  /** The newest life of a name, ended or not, as of `index`. */
-  life(name: string, index = this.#index): ReplayedLife | null {
+  /** The newest incarnation of a name, ended or not, as of `index`. */
+  incarnation(name: string, index = this.#index): ReplayedIncarnation | null {
     return this.names.get(name)?.findLast(({ id }) => id <= index) ?? null;
   }
 
-  /** The lives that have not ended. */
-  living(): readonly ReplayedLife[] {
-    const newest = [...this.names.keys()].flatMap((name) => this.life(name) ?? []);
-    return newest.filter((life) => life.isPresentAt(this.#index));
+  /** The incarnations that have not ended. */
+  living(): readonly ReplayedIncarnation[] {
+    const newest = [...this.names.keys()].flatMap((name) => this.incarnation(name) ?? []);
+    return newest.filter((incarnation) => incarnation.isPresentAt(this.#index));
   }
 
   /** The tail of a name as of `index`; null if there was no such log. */
   tailAt(name: string, index: number): number | null {
-    const life = this.life(name, index);
-    return life?.isPresentAt(index) === true ? (life.at(index)?.tail ?? null) : null;
+    const incarnation = this.incarnation(name, index);
+    return incarnation?.isPresentAt(index) === true ? (incarnation.at(index)?.tail ?? null) : null;
   }
 
   #apply({ index, term, data }: Entry, madeAt: number): void {
     const logged = decodeLogEntry(data);
     const isOwn = logged.kind !== "archive" || logged.volume.term === term;
     require(isOwn, "archive", () => `entry ${index} of term ${term} is about a volume of another term`);
-    const life =
+    const incarnation =
       logged.kind === "create" ? this.#create(index, logged, madeAt) : this.#change(index, logged, madeAt);
-    const { tail } = life;
+    const { tail } = incarnation;
     const batch = batchOf(logged);
     if (batch !== null) {
       const producer = "producer" in logged ? logged.producer : null;
-      this.#append(life, { index, term, timestamp: logged.timestamp }, batch, producer);
+      this.#append(incarnation, { index, term, timestamp: logged.timestamp }, batch, producer);
     }
-    life.timestamp = logged.timestamp;
-    life.mark(index);
-    const isPast = life.state.earliest > life.tail || logged.start !== tail;
+    incarnation.timestamp = logged.timestamp;
+    incarnation.mark(index);
+    const isPast = incarnation.state.earliest > incarnation.tail || logged.start !== tail;
     require(!isPast, "replay", () =>
-      `entry ${index} is at ${logged.start}, and ${life.name} ends at ${tail}`);
+      `entry ${index} is at ${logged.start}, and ${incarnation.name} ends at ${tail}`);
   }
 
-  #create(index: Index, { name, start, state, timestamp }: CreateEntry, madeAt: number): ReplayedLife {
-    const lives = this.names.get(name) ?? [];
-    const old = lives.at(-1) ?? null;
+  #create(index: Index, { name, start, state, timestamp }: CreateEntry, madeAt: number): ReplayedIncarnation {
+    const incarnations = this.names.get(name) ?? [];
+    const old = incarnations.at(-1) ?? null;
     require(old === null || !state.isAutoCreated, "replay", () => `the append ${index} brings ${name} back`);
     if (old !== null) requireOver(old, index, madeAt);
     const source = this.#sourceOf(index, state.fork?.source ?? null, madeAt);
-    const beyond = Math.max(0, ...lives.map(({ tail }) => tail));
+    const beyond = Math.max(0, ...incarnations.map(({ tail }) => tail));
     const from = source === null ? beyond : start;
     const isRight = from === start && state.start === start && start <= (source?.tail ?? start);
     require(isRight && state.beyond === beyond, "replay", () => `entry ${index} creates ${name} at ${start}`);
@@ -105,87 +105,104 @@ export class Replay {
       `entry ${index} forks ${name} from ${state.earliest} on`);
     const records = (source ?? old)?.records.slice(0, start) ?? [];
     records.length = start;
-    const life = new ReplayedLife({ id: index, name, source, state, records, madeAt });
-    require(source === null || state.fork?.slot === life.slot, "replay", () =>
+    const incarnation = new ReplayedIncarnation({ id: index, name, source, state, records, madeAt });
+    require(source === null || state.fork?.slot === incarnation.slot, "replay", () =>
       `entry ${index} takes ${name} out of the slot of its family`);
-    this.names.set(name, [...lives, life]);
-    this.#lives.set(index, life);
-    return life;
+    this.names.set(name, [...incarnations, incarnation]);
+    this.#incarnations.set(index, incarnation);
+    return incarnation;
   }
 
-  #sourceOf(index: Index, id: Index | null, madeAt: number): ReplayedLife | null {
+  #sourceOf(index: Index, id: Index | null, madeAt: number): ReplayedIncarnation | null {
     if (id === null) return null;
     const source = this.#living(id, index);
     require(madeAt <= endOfTime(source), "replay", () => `entry ${index} forks a log whose time is over`);
     return source;
   }
 
-  #change(index: Index, logged: Changing, madeAt: number): ReplayedLife {
-    const life = this.#living(logged.log, index);
-    require(logged.timestamp >= life.timestamp, "replay", () => `entry ${index} goes back in time`);
-    const end = endOfTime(life);
+  #change(index: Index, logged: Changing, madeAt: number): ReplayedIncarnation {
+    const incarnation = this.#living(logged.log, index);
+    require(logged.timestamp >= incarnation.timestamp, "replay", () => `entry ${index} goes back in time`);
+    const end = endOfTime(incarnation);
     if (logged.kind === "delete") {
-      const isRight = isDeletable(life.name) || madeAt >= end;
-      require(isRight, "expiry", () => `entry ${index} ends ${life.name} at ${madeAt}, before ${end}`);
-      this.#alter(index, life, logged.state);
-      life.isDeleted = true;
-      life.endedAt = index;
-      return life;
+      const isRight = isDeletable(incarnation.name) || madeAt >= end;
+      require(isRight, "expiry", () => `entry ${index} ends ${incarnation.name} at ${madeAt}, before ${end}`);
+      this.#alter(index, incarnation, logged.state);
+      incarnation.isDeleted = true;
+      incarnation.endedAt = index;
+      return incarnation;
     }
-    require(madeAt <= end, "expiry", () => `entry ${index} is of ${life.name}, whose time was over`);
+    require(madeAt <= end, "expiry", () => `entry ${index} is of ${incarnation.name}, whose time was over`);
     const grows = batchOf(logged) !== null;
-    require(!(grows && life.state.closed), "closed for ever", () => `entry ${index} appends to ${life.name}`);
-    if (logged.kind === "alter") this.#trim(index, life, logged, madeAt);
-    if ("state" in logged) noteChanges(life, logged.state, madeAt);
-    if (logged.kind === "alter") this.#alter(index, life, logged.state);
-    if (logged.kind === "document") this.#document(index, life, logged, madeAt);
-    if (logged.kind === "archive") this.#archive(index, life, logged);
-    return life;
+    require(!(grows && incarnation.state.closed), "closed for ever", () =>
+      `entry ${index} appends to ${incarnation.name}`);
+    if (logged.kind === "alter") this.#trim(index, incarnation, logged, madeAt);
+    if ("state" in logged) noteChanges(incarnation, logged.state, madeAt);
+    if (logged.kind === "alter") this.#alter(index, incarnation, logged.state);
+    if (logged.kind === "document") this.#document(index, incarnation, logged, madeAt);
+    if (logged.kind === "archive") this.#archive(index, incarnation, logged);
+    return incarnation;
   }
 
-  #document(index: Index, life: ReplayedLife, { key, value }: DocumentEntry, madeAt: number): void {
-    life.documents.push({ index, key, value, madeAt });
-    if (key.startsWith(CONSUMER_PREFIX)) requireNext(life, key, index);
-    const saved = key === APP_SNAPSHOT_KEY ? life.appSnapshot(index) : null;
+  #document(
+    index: Index,
+    incarnation: ReplayedIncarnation,
+    { key, value }: DocumentEntry,
+    madeAt: number,
+  ): void {
+    incarnation.documents.push({ index, key, value, madeAt });
+    if (key.startsWith(CONSUMER_PREFIX)) requireNext(incarnation, key, index);
+    const saved = key === APP_SNAPSHOT_KEY ? incarnation.appSnapshot(index) : null;
     if (saved === null) return;
-    const least = Math.max(life.state.earliest, (life.appSnapshot(index - 1)?.before ?? -1) + 1);
-    require(saved.before >= least && saved.before <= life.tail, "replay", () =>
-      `entry ${index} puts the snapshot of ${life.name} before ${saved.before}, outside of [${least}, ${life.tail}]`);
+    const least = Math.max(
+      incarnation.state.earliest,
+      (incarnation.appSnapshot(index - 1)?.before ?? -1) + 1,
+    );
+    require(saved.before >= least && saved.before <= incarnation.tail, "replay", () =>
+      `entry ${index} puts the snapshot of ${incarnation.name} before ${saved.before}, outside of [${least}, ${incarnation.tail}]`);
   }
 
   /** A trim by time alone does not count as a use of the log. */
-  #trim(index: Index, life: ReplayedLife, { state, trims, timestamp }: AlterEntry, madeAt: number): void {
-    const { earliest } = life.state;
+  #trim(
+    index: Index,
+    incarnation: ReplayedIncarnation,
+    { state, trims, timestamp }: AlterEntry,
+    madeAt: number,
+  ): void {
+    const { earliest } = incarnation.state;
     const isRight = state.earliest >= earliest && trims === state.earliest > earliest;
     require(isRight, "replay", () => `entry ${index} trims to ${state.earliest}`);
-    if (!trims || isDeletable(life.name)) return;
-    require(retains(life, state.earliest, madeAt) && timestamp === life.timestamp, "retention", () =>
-      `entry ${index} trims ${life.name} to ${state.earliest}`);
+    if (!trims || isDeletable(incarnation.name)) return;
+    require(retains(incarnation, state.earliest, madeAt) &&
+      timestamp === incarnation.timestamp, "retention", () =>
+      `entry ${index} trims ${incarnation.name} to ${state.earliest}`);
   }
 
   /** A volume has whole batches, and follows the one before, unless the records between them were trimmed. */
-  #archive(index: Index, life: ReplayedLife, { state, volume, timestamp }: ArchiveEntry): void {
+  #archive(index: Index, incarnation: ReplayedIncarnation, { state, volume, timestamp }: ArchiveEntry): void {
     const { from, until } = volume;
-    const last = life.batches.find(({ end }) => end === until);
-    const isNext = from >= life.state.archived && state.archived === until && timestamp === life.timestamp;
-    const isWhole = from === life.state.start || life.batches.some(({ end }) => end === from);
-    const isRight = volume.timestamp === last?.timestamp && volume.bytes === life.bytesBefore(until);
+    const last = incarnation.batches.find(({ end }) => end === until);
+    const isNext =
+      from >= incarnation.state.archived && state.archived === until && timestamp === incarnation.timestamp;
+    const isWhole = from === incarnation.state.start || incarnation.batches.some(({ end }) => end === from);
+    const isRight = volume.timestamp === last?.timestamp && volume.bytes === incarnation.bytesBefore(until);
     require(isNext && isWhole && isRight, "archive", () => `entry ${index} archives [${from}, ${until})`);
-    require(volume.slot === life.slot, "archive", () => `entry ${index} has a volume in another slot`);
-    life.state = { ...life.state, archived: until };
-    this.#alter(index, life, state);
-    life.volumes.push({ index, volume });
+    require(volume.slot === incarnation.slot, "archive", () => `entry ${index} has a volume in another slot`);
+    incarnation.state = { ...incarnation.state, archived: until };
+    this.#alter(index, incarnation, state);
+    incarnation.volumes.push({ index, volume });
   }
 
   /** All that a client can't change stays as it is. */
-  #alter(index: Index, life: ReplayedLife, state: ReplayedLife["state"]): void {
-    const { closed } = life.state;
-    require(state.closed || !closed, "closed for ever", () => `entry ${index} opens ${life.name} again`);
+  #alter(index: Index, incarnation: ReplayedIncarnation, state: ReplayedIncarnation["state"]): void {
+    const { closed } = incarnation.state;
+    require(state.closed || !closed, "closed for ever", () =>
+      `entry ${index} opens ${incarnation.name} again`);
     const { earliest, fencingToken, closedBy, writerSeq, trimmedBytes, changedAt } = state;
     // Those of a volume count once all of it is trimmed.
     const isRight =
-      trimmedBytes <= life.bytesBefore(earliest) &&
-      trimmedBytes >= life.bytesBefore(life.volumeStart(earliest));
+      trimmedBytes <= incarnation.bytesBefore(earliest) &&
+      trimmedBytes >= incarnation.bytesBefore(incarnation.volumeStart(earliest));
     require(isRight, "replay", () => `entry ${index} miscounts what it trims`);
     const allowed = {
       earliest,
@@ -195,45 +212,59 @@ export class Replay {
       fencingToken,
       writerSeq,
       changedAt,
-      ...(fencingToken !== life.state.fencingToken && { fencedAt: { tail: life.tail, earliest, closed } }),
-      ...(life.name === LATE_LOG && { retention: state.retention }),
+      ...(fencingToken !== incarnation.state.fencingToken && {
+        fencedAt: { tail: incarnation.tail, earliest, closed },
+      }),
+      ...(incarnation.name === LATE_LOG && { retention: state.retention }),
     };
-    const same = JSON.stringify({ ...life.state, ...allowed }) === JSON.stringify(state);
-    require(same, "replay", () => `entry ${index} changes ${life.name} otherwise: ${JSON.stringify(state)}`);
-    life.state = state;
-    life.stateIndex = index;
+    const same = JSON.stringify({ ...incarnation.state, ...allowed }) === JSON.stringify(state);
+    require(same, "replay", () =>
+      `entry ${index} changes ${incarnation.name} otherwise: ${JSON.stringify(state)}`);
+    incarnation.state = state;
+    incarnation.stateIndex = index;
   }
 
   #append(
-    life: ReplayedLife,
+    incarnation: ReplayedIncarnation,
     { index, term, timestamp }: { readonly index: Index; readonly term: number; readonly timestamp: number },
     { count, records: encoded }: Batch,
     producer: ProducerTuple | null,
   ): void {
     const records = decodeBatch(encoded);
     require(count === records.length, "replay", () => `entry ${index} miscounts its records`);
-    this.batches.set(index, { term, start: life.tail, records });
-    life.records.push(...records);
-    const { tail: end } = life;
-    life.batches.push({ index, end, timestamp, bytes: encoded.length, producer: producer?.id ?? null });
+    this.batches.set(index, { term, start: incarnation.tail, records });
+    incarnation.records.push(...records);
+    const { tail: end } = incarnation;
+    incarnation.batches.push({
+      index,
+      end,
+      timestamp,
+      bytes: encoded.length,
+      producer: producer?.id ?? null,
+    });
   }
 
-  #living(id: Index, index: number): ReplayedLife {
-    const life = this.#lives.get(id);
-    if (life === undefined || !life.isPresentAt(index))
+  #living(id: Index, index: number): ReplayedIncarnation {
+    const incarnation = this.#incarnations.get(id);
+    if (incarnation === undefined || !incarnation.isPresentAt(index))
       throw new Finding("replay", `entry ${index} is of log ${id}, which is not there`);
-    return life;
+    return incarnation;
   }
 }
 
-function noteChanges(life: ReplayedLife, state: ReplayedLife["state"], madeAt: number): void {
-  if (state.fencingToken !== life.state.fencingToken) life.fences.push({ value: state.fencingToken, madeAt });
+function noteChanges(
+  incarnation: ReplayedIncarnation,
+  state: ReplayedIncarnation["state"],
+  madeAt: number,
+): void {
+  if (state.fencingToken !== incarnation.state.fencingToken)
+    incarnation.fences.push({ value: state.fencingToken, madeAt });
   const value = JSON.stringify(state.retention);
-  if (value !== JSON.stringify(life.state.retention)) life.retentions.push({ value, madeAt });
+  if (value !== JSON.stringify(incarnation.state.retention)) incarnation.retentions.push({ value, madeAt });
 }
 
 /** A name is used again only after its log was deleted, or its time was over, and not while forks need the log. */
-function requireOver(old: ReplayedLife, index: number, madeAt: number): void {
+function requireOver(old: ReplayedIncarnation, index: number, madeAt: number): void {
   const isOver = old.endedAt < index || madeAt >= endOfTime(old);
   require(isOver, "replay", () => `entry ${index} creates ${old.name} again`);
   old.endedAt = Math.min(old.endedAt, index);

@@ -53,19 +53,19 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
   const find: Find = (object) => bucket.objects.get(object) ?? bucket.removed.get(object);
   const living: string[] = [];
   for (const name of replay.names.keys()) {
-    const life = replay.life(name, upTo);
-    if (life === null) continue;
+    const incarnation = replay.incarnation(name, upTo);
+    if (incarnation === null) continue;
     const from = { at: "earliest" } as const;
     const query = { kind: "page", name, from, until: null, waitMs: 0, ...everything } as const;
     const result = readWhole(query, storage, upTo, find);
     checkSighting(replay, { name, from, index: upTo, result });
-    require(view.tail(life.id).seq === (life.at(upTo)?.tail ?? null), "storage", () =>
+    require(view.tail(incarnation.id).seq === (incarnation.at(upTo)?.tail ?? null), "storage", () =>
       `${name} ends elsewhere`);
-    if (!life.isPresentAt(upTo)) continue;
+    if (!incarnation.isPresentAt(upTo)) continue;
     living.push(name);
-    for (const key of new Set(life.documents.map((document) => document.key))) {
-      const found = view.document(life.id, key)?.value ?? null;
-      const isRight = String(found) === String(life.document(key, upTo)?.value ?? null);
+    for (const key of new Set(incarnation.documents.map((document) => document.key))) {
+      const found = view.document(incarnation.id, key)?.value ?? null;
+      const isRight = String(found) === String(incarnation.document(key, upTo)?.value ?? null);
       require(isRight, "storage", () => `document ${key} of ${name} is wrong`);
     }
   }

@@ -33,16 +33,19 @@ export class Tidiness {
    * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't.
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
-    const lives = [...this.#replay.names.values()].flat();
-    const needed = lives.flatMap((life) => {
-      const first = firstNeeded(life, last);
-      return life.volumes.flatMap(({ volume }) => (volume.until > first ? nameOf(life.id, volume) : []));
+    const incarnations = [...this.#replay.names.values()].flat();
+    const needed = incarnations.flatMap((incarnation) => {
+      const first = firstNeeded(incarnation, last);
+      return incarnation.volumes.flatMap(({ volume }) =>
+        volume.until > first ? nameOf(incarnation.id, volume) : [],
+      );
     });
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));
     const mayFollow = (name: string): boolean => {
       const named = parseName(name);
-      const life = lives.find(({ id }) => id === named?.log);
-      if (named === null || life === undefined || named.until <= firstNeeded(life, last)) return false;
+      const incarnation = incarnations.find(({ id }) => id === named?.log);
+      if (named === null || incarnation === undefined || named.until <= firstNeeded(incarnation, last))
+        return false;
       return led.includes(named.term);
     };
     const objects = [...this.#bucket.objects.keys()].filter(
@@ -55,6 +58,9 @@ export class Tidiness {
     this.#replay.advance(last);
     return this.#replay
       .living()
-      .every((life) => endOfTime(life) > now && retains(life, life.state.earliest, now));
+      .every(
+        (incarnation) =>
+          endOfTime(incarnation) > now && retains(incarnation, incarnation.state.earliest, now),
+      );
   }
 }

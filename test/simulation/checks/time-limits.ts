@@ -1,4 +1,4 @@
-import type { ReplayedLife } from "./replayed-life.ts";
+import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /**
  * How long a log lives without use, ms. A read in the first tenth of its time to live leaves no entry, but counts.
@@ -6,13 +6,13 @@ import type { ReplayedLife } from "./replayed-life.ts";
 const lifetimeMs = (ttlSeconds: number): number => ttlSeconds * 1_100;
 
 /** When the log's time is over, ms since the epoch; infinite for one that stays. */
-export function endOfTime({ state: { ttlSeconds, expiresAt }, timestamp }: ReplayedLife): number {
+export function endOfTime({ state: { ttlSeconds, expiresAt }, timestamp }: ReplayedIncarnation): number {
   const slides = ttlSeconds === null ? Number.POSITIVE_INFINITY : timestamp + lifetimeMs(ttlSeconds);
   return Math.min(slides, expiresAt ?? Number.POSITIVE_INFINITY);
 }
 
 /** The first record that retention keeps at `now`; what a fork has of its source goes with its own first batch. */
-function firstRetained({ state, tail, batches }: ReplayedLife, now: number): number {
+function firstRetained({ state, tail, batches }: ReplayedIncarnation, now: number): number {
   const { ageMs, bytes, records } = state.retention;
   const bounds: number[] = [state.earliest];
   if (records !== null) bounds.push(tail - records);
@@ -26,10 +26,10 @@ function firstRetained({ state, tail, batches }: ReplayedLife, now: number): num
 }
 
 /** Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in the same volume. */
-export function retains(life: ReplayedLife, earliest: number, now: number): boolean {
-  const first = firstRetained(life, now);
-  const least = life.volumeStart(first);
+export function retains(incarnation: ReplayedIncarnation, earliest: number, now: number): boolean {
+  const first = firstRetained(incarnation, now);
+  const least = incarnation.volumeStart(first);
   // While a fork's own first volume stays, the records that it inherited stay too.
-  const keepsInherited = least < first && least === life.state.start;
+  const keepsInherited = least < first && least === incarnation.state.start;
   return earliest <= first && (earliest >= least || keepsInherited);
 }

@@ -14,7 +14,7 @@ export function judgeHistory(replay: Replay, history: LogHistory): void {
     const batch = replay.batches.get(appended.index);
     const isThere = batch?.term === appended.term && batch.records[appended.start - batch.start] === record;
     require(isThere, "acknowledged for ever", () => `record ${record} is not at entry ${appended.index}`);
-    const closed = replay.life(name, appended.index)?.at(appended.index)?.closed;
+    const closed = replay.incarnation(name, appended.index)?.at(appended.index)?.closed;
     require(closed === appended.closed, "closed for ever", () =>
       `entry ${appended.index} left ${name} ${closed === true ? "closed" : "open"}`);
   }
@@ -25,20 +25,21 @@ export function judgeHistory(replay: Replay, history: LogHistory): void {
   }
   for (const sighting of history.sightings) checkSighting(replay, sighting);
   judgeConsumers(replay, history);
-  const lives = replay.names.get(name)?.length ?? 0;
+  const incarnations = replay.names.get(name)?.length ?? 0;
   if (isLinear(name)) {
-    // The records of a deletable log still are in one order, over all of its lives.
-    const problem = checkHistory(history, replay.life(name)?.records ?? []);
+    // The records of a deletable log still are in one order, over all of its incarnations.
+    const problem = checkHistory(history, replay.incarnation(name)?.records ?? []);
     if (problem !== null) throw new Finding("linearizability", `${name}: ${problem}`);
-    require(isDeletable(name) || lives <= 1, "replay", () => `${name} has ${lives} lives`);
+    require(isDeletable(name) || incarnations <= 1, "replay", () =>
+      `${name} has ${incarnations} incarnations`);
   }
 }
 
 function judgeConsumers(replay: Replay, { name, consumerWrites, consumerSightings }: LogHistory): void {
-  const life = replay.life(name);
-  if (life === null) return;
-  for (const write of consumerWrites) judgeWrite(life, write);
-  for (const sighting of consumerSightings) judgeSighting(life, sighting);
+  const incarnation = replay.incarnation(name);
+  if (incarnation === null) return;
+  for (const write of consumerWrites) judgeWrite(incarnation, write);
+  for (const sighting of consumerSightings) judgeSighting(incarnation, sighting);
 }
 
 /** Every batch was asked for by a client, or by several that share an entry. It is there once, and was not refused. */
@@ -62,19 +63,19 @@ export function judgeBatches(replay: Replay, histories: readonly LogHistory[], m
   }
 }
 
-/** No command takes effect on a life of a log, nor undoes a change of it, that is newer than the command. */
+/** No command takes effect on an incarnation of a log, nor undoes a change of it, that is newer than the command. */
 export function judgeLateness(replay: Replay, { began, firstAppends }: Histories): void {
-  for (const life of [...replay.names.values()].flat()) {
-    const requireNewer = (key: number | string | null, changedAt = life.madeAt): void => {
+  for (const incarnation of [...replay.names.values()].flat()) {
+    const requireNewer = (key: number | string | null, changedAt = incarnation.madeAt): void => {
       const beganAt = key === null ? undefined : began.get(key);
       require(beganAt === undefined || beganAt >= changedAt, "nothing comes back", () =>
-        `${key} of ${beganAt} came to ${life.name} after a change of ${changedAt}`);
+        `${key} of ${beganAt} came to ${incarnation.name} after a change of ${changedAt}`);
     };
     // First appends do not overtake each other.
-    const isRival = (record: number) => life.state.isAutoCreated && firstAppends.has(record);
-    const records = life.batches.flatMap(({ index }) => replay.batches.get(index)?.records ?? []);
+    const isRival = (record: number) => incarnation.state.isAutoCreated && firstAppends.has(record);
+    const records = incarnation.batches.flatMap(({ index }) => replay.batches.get(index)?.records ?? []);
     for (const record of records.filter((one) => !isRival(one))) requireNewer(record);
-    for (const changes of [life.fences, life.retentions])
+    for (const changes of [incarnation.fences, incarnation.retentions])
       for (const [at, { value }] of changes.entries()) requireNewer(value, changes[at - 1]?.madeAt);
   }
 }

@@ -20,7 +20,7 @@ export class Watch {
   onAllAsleep: () => void = () => {};
   /** Counts the messages that it sends and the alarms that it sets of its own accord. */
   deeds = 0;
-  /** The timers of its present life that have not run. */
+  /** The timers of its present instance that have not run. */
   readonly timers = new Set<object>();
   /** Whether it has asked for its alarm since it last slept. */
   hasAlarm = false;

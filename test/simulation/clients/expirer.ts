@@ -32,12 +32,12 @@ export class Expirer extends LogUser {
     const { random, plan } = world;
     const { electionTimeoutMs } = plan.options;
     const maybe = (value: number): number | null => (random.chance(0.4) ? value : null);
-    const lifeMs = electionTimeoutMs * random.between(2, 30);
+    const lifetimeMs = electionTimeoutMs * random.between(2, 30);
     return {
       contentType: null,
       ttlSeconds: maybe(1),
       archive: archiveByDefault,
-      expiresAt: maybe(random.pick(machines).now() + lifeMs),
+      expiresAt: maybe(random.pick(machines).now() + lifetimeMs),
       retention: {
         ageMs: maybe(electionTimeoutMs * random.between(1, 20)),
         bytes: maybe(random.between(1, 300)),

@@ -12,6 +12,6 @@ const isOf = (kind: keyof typeof prefixes, name: string): boolean => name.starts
 export const isDeletable = (name: string): boolean =>
   isOf("churned", name) || isOf("forked", name) || isOf("filled", name);
 
-/** Each sequence number means one record for ever, over all lives of the log. */
+/** Each sequence number means one record for ever, over all incarnations of the log. */
 export const isLinear = (name: string): boolean =>
   !isOf("forked", name) && !isOf("timed", name) && !isOf("filled", name);

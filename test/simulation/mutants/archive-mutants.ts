@@ -20,7 +20,7 @@ export const archiveMutants: readonly Mutant[] = [
     suits: (plan) => hasVolumes(plan) && hasForks(plan),
     file: "src/core/log/archive.ts",
     original: "if (until <= firstNeeded(log, view, known)) return true;",
-    fault: "if (until <= (presentLife(log, view)?.state.earliest ?? until)) return true;",
+    fault: "if (until <= (presentIncarnation(log, view)?.state.earliest ?? until)) return true;",
   },
   {
     name: "an object is removed while its entry may still come",
@@ -32,15 +32,15 @@ export const archiveMutants: readonly Mutant[] = [
     name: "a volume is taken that does not follow the one before",
     suits: hasVolumes,
     file: "src/core/log/archive.ts",
-    original: "if (nextToArchive(life, view) !== volume.from) return null;",
+    original: "if (nextToArchive(incarnation, view) !== volume.from) return null;",
     fault: "",
   },
   {
     name: "a deposed leader removes what its successor has written",
     suits: hasVolumes,
     file: "src/core/log/archive.ts",
-    original: "from < nextToArchive(life, view);",
-    fault: "from !== nextToArchive(life, view);",
+    original: "from < nextToArchive(incarnation, view);",
+    fault: "from !== nextToArchive(incarnation, view);",
   },
   {
     name: "damaged bytes are taken for a volume",

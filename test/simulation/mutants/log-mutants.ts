@@ -52,7 +52,7 @@ export const logMutants: readonly Mutant[] = [
     suits: hasForks,
     file: "src/core/log/view.ts",
     original: "const first = firstNeeded(fork, view, known);",
-    fault: "const first = presentLife(fork, view)?.state.earliest ?? Number.POSITIVE_INFINITY;",
+    fault: "const first = presentIncarnation(fork, view)?.state.earliest ?? Number.POSITIVE_INFINITY;",
   },
   {
     name: "a name is used again while forks hold its log",
@@ -65,8 +65,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a fork leaves the slot of its family",
     suits: hasForks,
     file: "src/core/log/decide.ts",
-    original: "slot: slotOfLife(source) };",
-    fault: "slot: slotOfLife({ ...source, name: command.name }) };",
+    original: "slot: slotOfLog(source) };",
+    fault: "slot: slotOfLog({ ...source, name: command.name }) };",
   },
   {
     name: "a fork shows what its source appended later",
@@ -141,8 +141,8 @@ export const logMutants: readonly Mutant[] = [
     name: "trimmed records stay where the trim was left out of a snapshot",
     suits: (plan) => hasSnapshots(plan) && hasForks(plan) && !plan.archive.isThere,
     file: "src/node/storage/dead.ts",
-    original: "(index <= readableIndex || life.state.archived > 0)",
-    fault: "life.state.archived > 0",
+    original: "(index <= readableIndex || incarnation.state.archived > 0)",
+    fault: "incarnation.state.archived > 0",
   },
   {
     name: "the batch goes with a state that is replaced",
@@ -208,7 +208,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "what is remembered of a log outlives its change",
     file: "src/node/reading/recent.ts",
-    original: 'if ("name" in entry) this.#lives.delete(entry.name);',
+    original: 'if ("name" in entry) this.#incarnations.delete(entry.name);',
     fault: "",
   },
   {
@@ -280,7 +280,7 @@ export const logMutants: readonly Mutant[] = [
     name: "a late command changes a log that began after it",
     suits: (plan) => isLively(plan) && plan.clock.isExact,
     file: "src/core/log/decide.ts",
-    original: "const times = [changedAt.life];",
+    original: "const times = [changedAt.incarnation];",
     fault: "const times: number[] = [];",
   },
   {

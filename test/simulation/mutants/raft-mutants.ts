@@ -79,8 +79,8 @@ export const raftMutants: readonly Mutant[] = [
     fault: "round > 0 ||",
   },
   {
-    name: "a majority with an old life in it confirms a read",
-    suits: (plan) => isLively(plan) && plan.nodes === 3 && plan.nemesis.splitLivesEveryMs > 0,
+    name: "a majority with an old instance in it confirms a read",
+    suits: (plan) => isLively(plan) && plan.nodes === 3 && plan.nemesis.splitInstancesEveryMs > 0,
     file: "src/core/raft/progress.ts",
     original: "half.length - majority(half) + 2",
     fault: "majority(half)",

@@ -56,8 +56,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a fork's rows are filtered by the slot of its own name",
     file: splits,
-    original: "hasSlot(slots, slotOfLife(life))",
-    fault: "hasSlot(slots, slotOf(life.name))",
+    original: "hasSlot(slots, slotOfLog(incarnation))",
+    fault: "hasSlot(slots, slotOf(incarnation.name))",
     seed: 134,
   },
   {
@@ -133,7 +133,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: lists have the logs of the other half",
     file: "src/node/reading/queries.ts",
-    original: "({ life }) => holds(slots, life)",
+    original: "({ incarnation }) => holds(slots, incarnation)",
     fault: "() => true",
     seed: 2,
   },

@@ -93,8 +93,8 @@ export class Disk {
     this.durableUnit = this.unit;
   }
 
-  /** The lives that have records in rows here. */
-  get livesWithRecords(): readonly number[] {
+  /** The incarnations that have records in rows here. */
+  get incarnationsWithRecords(): readonly number[] {
     const rows = this.#database.sql.exec("SELECT DISTINCT log FROM entries WHERE kind = 'append'");
     return rows.toArray().map(({ log }) => Number(log));
   }

@@ -104,8 +104,9 @@ export class Finale {
         if (status?.commitIndex !== ledger.last) return `${name} lags`;
         if (world.plan.options.sleepAfterMs > 0 && !status.asleep) return `${name} is awake`;
         // A follower may still remove rows in its sleep.
-        const isForeign = (log: number): boolean => !hasSlot(ledger.slots(), ledger.life(log)?.slot ?? -1);
-        if (status.asleep && disk.livesWithRecords.some(isForeign))
+        const isForeign = (log: number): boolean =>
+          !hasSlot(ledger.slots(), ledger.incarnation(log)?.slot ?? -1);
+        if (status.asleep && disk.incarnationsWithRecords.some(isForeign))
           return `${name} keeps records of other shards`;
       }
     return null;

@@ -1,7 +1,7 @@
 import { batchOf } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
-import { hasSlot, type Slots, slotOfLife } from "../../../src/core/log/slot.ts";
+import { hasSlot, type Slots, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type Step, stepKey } from "../../../src/core/log/splits.ts";
 import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
@@ -9,7 +9,7 @@ import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts
 import { toLogEntry } from "../../../src/node/storage/row.ts";
 import { decodeBatch } from "../clients/payload.ts";
 
-/** The newest life of a name, as one entry has left it. */
+/** The newest incarnation of a name, as one entry has left it. */
 export interface Version {
   readonly index: number;
   readonly name: string;
@@ -18,7 +18,7 @@ export interface Version {
   readonly state: LogState;
   readonly deleted: boolean;
   readonly timestamp: number;
-  /** Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier life. */
+  /** Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier incarnation. */
   readonly records: readonly number[];
   readonly documents: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
 }
@@ -78,8 +78,8 @@ export class Ledger {
     return this.#versions.get(name)?.findLast((version) => version.index <= index) ?? null;
   }
 
-  /** The newest version of a life. */
-  life(log: number): Version | null {
+  /** The newest version of an incarnation. */
+  incarnation(log: number): Version | null {
     return this.#versions.get(this.#names.get(log) ?? "")?.findLast((one) => one.log === log) ?? null;
   }
 
@@ -131,14 +131,14 @@ export class Ledger {
 
   #before(logged: LogEntry, index: number): Version {
     if (logged.kind !== "create") {
-      const before = this.life(logged.log);
-      if (before === null) throw new Error(`entry ${index} of ${this.shard} is about no life`);
+      const before = this.incarnation(logged.log);
+      if (before === null) throw new Error(`entry ${index} of ${this.shard} is about no incarnation`);
       return before;
     }
     const { name, state, start, timestamp } = logged;
-    const inherited = state.fork === null ? [] : (this.life(state.fork.source)?.records ?? []);
+    const inherited = state.fork === null ? [] : (this.incarnation(state.fork.source)?.records ?? []);
     const records = Array.from({ length: start }, (_, seq) => inherited[seq] ?? -1);
-    const slot = slotOfLife(logged);
+    const slot = slotOfLog(logged);
     return { index, name, log: index, slot, state, deleted: false, timestamp, records, documents: new Map() };
   }
 }

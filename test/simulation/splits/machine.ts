@@ -67,7 +67,7 @@ export class Machine implements Host {
   readonly #haunting: Haunting;
   #nodeAlarm: NodeAlarm;
   #node: Node | null = null;
-  #incarnation = 0;
+  #instance = 0;
   #downUntil = 0;
   /** The checks of this step's answers. They wait until the oracle knows what the step has committed. */
   readonly #checks: (() => void)[] = [];
@@ -173,16 +173,16 @@ export class Machine implements Host {
     this.#downUntil = 0;
   }
 
-  /** The platform begins another life of the object, and the old one goes on for `overlapMs`. Only if all writes are on disk. */
+  /** The platform begins another instance of the object, and the old one goes on for `overlapMs`. Only if all writes are on disk. */
   supersede(overlapMs: number): void {
     if (this.#node === null || this.disk.unit > this.disk.durableUnit) return;
-    this.#world.say(() => `${this.name} begins another life`);
-    this.#haunting.begin(this.#node, this.#incarnation, overlapMs, null);
+    this.#world.say(() => `${this.name} begins another instance`);
+    this.#haunting.begin(this.#node, this.#instance, overlapMs, null);
     this.#forget();
   }
 
   #forget(): void {
-    this.#incarnation += 1;
+    this.#instance += 1;
     this.#node = null;
     this.#gate.crash();
   }
@@ -211,7 +211,7 @@ export class Machine implements Host {
       const check = this.#wire.oracle.asked(this, request);
       node.request(request, timeoutMs, mayHandOn, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
-        // An old life that leads can still hear that its entries are committed.
+        // An old instance that leads can still hear that its entries are committed.
         if (this.#haunting.isUnderWay) this.#wire.oracle.committed(this, readable ?? 0);
         this.#checks.push(() => check(answer, readable));
         this.#leave(() => {
@@ -261,7 +261,7 @@ export class Machine implements Host {
   }
 
   sync(done: () => void): void {
-    // An old life has no writes in flight. Its callback must not run as a step of the new life, where it could write.
+    // An old instance has no writes in flight. Its callback must not run as a step of the new instance, where it could write.
     if (this.#haunting.isUnderWay) this.after(0, done);
     else this.#gate.sync(done);
   }
@@ -291,21 +291,21 @@ export class Machine implements Host {
     if (hasFailed) this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
   }
 
-  /** An event from outside may go to the old life. */
+  /** An event from outside may go to the old instance. */
   #arrive(input: (node: Node) => void): void {
-    const old = this.#haunting.incarnation;
-    this.#stepOf(old !== null && this.#world.random.chance(0.5) ? old : this.#incarnation, input);
+    const old = this.#haunting.instance;
+    this.#stepOf(old !== null && this.#world.random.chance(0.5) ? old : this.#instance, input);
   }
 
-  #stepOf(incarnation: number, input: (node: Node) => void): void {
-    if (incarnation === this.#incarnation) this.step(input);
-    else if (incarnation === this.#haunting.incarnation) {
+  #stepOf(instance: number, input: (node: Node) => void): void {
+    if (instance === this.#instance) this.step(input);
+    else if (instance === this.#haunting.instance) {
       this.inspect(() => this.#haunting.step(input));
       for (const check of this.#checks.splice(0)) check();
     }
   }
 
-  /** An old life has no writes under way, so its messages leave at once. */
+  /** An old instance has no writes under way, so its messages leave at once. */
   #leave(effect: () => void): void {
     if (this.#haunting.isUnderWay) effect();
     else this.#gate.leave(effect);
@@ -355,10 +355,10 @@ export class Machine implements Host {
     this.#leave(effect);
   }
 
-  /** Runs a later step, unless the life that is at work is gone by then. */
+  /** Runs a later step, unless the instance that is at work is gone by then. */
   #wayBack(): (input: (node: Node) => void) => void {
-    const incarnation = (this.#haunting.isUnderWay ? this.#haunting.incarnation : null) ?? this.#incarnation;
-    return (input) => this.#stepOf(incarnation, input);
+    const instance = (this.#haunting.isUnderWay ? this.#haunting.instance : null) ?? this.#instance;
+    return (input) => this.#stepOf(instance, input);
   }
 
   #loadAlarm(): NodeAlarm {

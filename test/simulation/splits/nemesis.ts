@@ -57,7 +57,7 @@ export class Nemesis {
       every(plan.disk.fullEveryMs, "disk full", () =>
         any().faults.fill(random.float() * plan.disk.fullMsMax),
       );
-      every(world.timeoutMs, "overlap of two lives", () =>
+      every(world.timeoutMs, "overlap of two instances", () =>
         any().supersede(random.float() * nemesis.overlapMsMax),
       );
       world.repeat((plan.decay === "wipe" ? 10 : 4) * world.timeoutMs, () => this.#decay(any()));

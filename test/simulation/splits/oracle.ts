@@ -43,7 +43,7 @@ export class Oracle {
     this.#ledgers.set(shard, new Ledger(shard, firstSlotsOf(identity), configuration, null));
   }
 
-  /** The newest life of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
+  /** The newest incarnation of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
   find(name: string): Version | null {
     let slot = slotOf(name);
     for (let hops = 0; ; hops += 1) {
@@ -92,7 +92,7 @@ export class Oracle {
     if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
   }
 
-  /** A life of a machine knows that the entries up to `index` are committed. */
+  /** An instance of a machine knows that the entries up to `index` are committed. */
   committed(machine: Machine, index: number): void {
     const ledger = this.#ledgers.get(machine.shard);
     while (ledger !== undefined && ledger.last < index)
@@ -194,7 +194,7 @@ export class Oracle {
     this.#checkName(name);
   }
 
-  /** Each life of a name that any shard owns is the one that a Worker finds. */
+  /** Each incarnation of a name that any shard owns is the one that a Worker finds. */
   #checkName(name: string): void {
     for (const ledger of this.ledgers) {
       const version = ledger.version(name);
@@ -247,5 +247,5 @@ function describe({ kind, data }: Entry, logged: LogEntry | null, version: Versi
   const { name, log, slot, records, state } = version;
   const key = logged.kind === "document" ? ` ${logged.key}` : "";
   const source = state.fork === null ? "" : `, fork of ${state.fork.source}`;
-  return `${logged.kind} ${name}${key} (life ${log}, slot ${slot}, tail ${records.length}${source})`;
+  return `${logged.kind} ${name}${key} (incarnation ${log}, slot ${slot}, tail ${records.length}${source})`;
 }

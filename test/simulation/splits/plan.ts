@@ -18,7 +18,7 @@ export interface SplitPlan extends Plan {
   readonly hasTurnover: boolean;
   /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
   readonly hasRelays: boolean;
-  /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two lives. */
+  /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two instances. */
   readonly decay: "wipe" | "damage" | "both" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;

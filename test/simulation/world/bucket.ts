@@ -5,7 +5,7 @@ import type { Surroundings } from "./world.ts";
 /** Names on one page of a list. */
 const pageMax = 5;
 
-/** How calls of one life of a machine leave it, and how their answers come back. */
+/** How calls of one instance of a machine leave it, and how their answers come back. */
 interface Way {
   readonly leave: (effect: () => void) => void;
   readonly back: (answer: () => void) => void;

@@ -1,5 +1,5 @@
 import type { LogId } from "../../../src/core/log/types.ts";
-import type { Document, Life, LogView } from "../../../src/core/log/view.ts";
+import type { Document, Incarnation, LogView } from "../../../src/core/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
@@ -342,7 +342,7 @@ export class Disk implements Storage {
     return this.#inner.documents(range);
   }
 
-  swept(after: Index, limit: number, upTo: Index): readonly Life[] {
+  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {
     return this.#inner.swept(after, limit, upTo);
   }
 

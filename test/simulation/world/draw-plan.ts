@@ -32,7 +32,7 @@ export function drawPlan(seed: number): Plan {
       ...drawNemesis(random, electionTimeoutMs, every),
       ...sleepUndisturbed,
       nonMemberEveryMs: 0,
-      splitLivesEveryMs: 0,
+      splitInstancesEveryMs: 0,
     },
     clients: { ...drawClients(random, electionTimeoutMs), ...drawnLater },
     sleepsAtEnd: false,
@@ -41,7 +41,7 @@ export function drawPlan(seed: number): Plan {
   const whole = withForks(random.chance(0.6) ? withSleep(plan, random) : plan, random);
   const peopled = withCrowd(withLeases(withNonMember(whole, every(2)), random), random);
   const timed = withExactClocks(withArchive(withSmallDisks(peopled, random), random), random);
-  return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitLivesEveryMs: every(4) } }, seed);
+  return withSummarizers({ ...timed, nemesis: { ...timed.nemesis, splitInstancesEveryMs: every(4) } }, seed);
 }
 
 /** A ping may be shorter than a round trip, so that many suspicions are wrong. The rule draws nothing. */
@@ -267,7 +267,7 @@ function drawNemesis(
   random: Random,
   timeoutMs: number,
   every: (timeouts: number) => number,
-): Omit<NemesisPlan, keyof typeof sleepUndisturbed | "nonMemberEveryMs" | "splitLivesEveryMs"> {
+): Omit<NemesisPlan, keyof typeof sleepUndisturbed | "nonMemberEveryMs" | "splitInstancesEveryMs"> {
   const targeted = (max: number): number => (random.chance(on) ? random.float() * max : 0);
   return {
     crashEveryMs: every(6),

@@ -3,7 +3,7 @@ import type { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { Surroundings } from "./world.ts";
 
-/** The platform has started another life of this object: the storage belongs to that one now. */
+/** The platform has started another instance of this object: the storage belongs to that one now. */
 class Superseded extends Error {}
 
 const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
@@ -15,10 +15,10 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
   "markDamaged",
 ]);
 
-/** A life of an object that was superseded and still finishes its work. */
+/** An instance of an object that was superseded and still finishes its work. */
 interface Ghost {
   readonly node: Node;
-  readonly incarnation: number;
+  readonly instance: number;
   /** The end of its log when it was superseded. */
   readonly lastIndex: number;
   /** When all its work is over, in virtual ms. */
@@ -27,7 +27,7 @@ interface Ghost {
   readonly stale: Storage | null;
 }
 
-/** The remains of a machine's previous life. */
+/** The remains of a machine's previous instance. */
 export class Haunting {
   readonly #world: Surroundings;
   #ghost: Ghost | null = null;
@@ -38,9 +38,9 @@ export class Haunting {
     this.#world = world;
   }
 
-  begin(node: Node, incarnation: number, forMs: number, stale: Storage | null): void {
+  begin(node: Node, instance: number, forMs: number, stale: Storage | null): void {
     const lastIndex = node.status()?.lastIndex ?? 0;
-    this.#ghost = { node, incarnation, lastIndex, until: this.#world.scheduler.now + forMs, stale };
+    this.#ghost = { node, instance, lastIndex, until: this.#world.scheduler.now + forMs, stale };
   }
 
   /** `storage`, except in a step of the ghost, which can never write. */
@@ -84,9 +84,9 @@ export class Haunting {
     this.#ghost = null;
   }
 
-  /** The previous life that still runs; null: none does. */
-  get incarnation(): number | null {
-    return this.#ghost?.incarnation ?? null;
+  /** The previous instance that still runs; null: none does. */
+  get instance(): number | null {
+    return this.#ghost?.instance ?? null;
   }
 
   /** One event in the ghost, which may notice that it was superseded. */
@@ -97,7 +97,7 @@ export class Haunting {
       this.end();
       return;
     }
-    // The new life of a sleeping leader goes on in the same term, so answers to that life may contradict the old one.
+    // The new instance of a sleeping leader goes on in the same term, so answers to that instance may contradict the old one.
     const mayBeContradicted = stale !== null && node.status()?.asleep === true;
     this.isUnderWay = true;
     try {

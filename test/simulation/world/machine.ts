@@ -44,8 +44,8 @@ export class Machine implements Host {
   /** Those of the other machines, as far as it knows them. */
   readonly clocks = new Clocks();
   readonly trace: RaftTrace | null;
-  /** Counts the lives of the object in memory. */
-  incarnation = 0;
+  /** Counts the instances of the object in memory. */
+  instance = 0;
   readonly #world: World;
   readonly #wire: Wire;
   readonly #gate: OutputGate;
@@ -94,12 +94,12 @@ export class Machine implements Host {
     return this.status?.role === "leader";
   }
 
-  /** Whether the present step is that of an old life that still reads its storage. */
+  /** Whether the present step is that of an old instance that still reads its storage. */
   get isStale(): boolean {
     return this.#haunting.isUnderWay && this.#haunting.staleTerm !== null;
   }
 
-  /** Whether the present step is that of an old life that is about to write new entries. */
+  /** Whether the present step is that of an old instance that is about to write new entries. */
   get hasUnwritten(): boolean {
     return this.#haunting.hasUnwritten;
   }
@@ -145,8 +145,8 @@ export class Machine implements Host {
     return commitIndex < snapshot.readableIndex ? 0 : commitIndex;
   }
 
-  unreachable(peer: NodeId, incarnation: number): void {
-    this.#stepOf(incarnation, (node) => node.unreachable(peer));
+  unreachable(peer: NodeId, instance: number): void {
+    this.#stepOf(instance, (node) => node.unreachable(peer));
   }
 
   /** Loses its memory, all writes but the next `kept` units, and all messages that waited for the lost writes. */
@@ -161,13 +161,13 @@ export class Machine implements Host {
   }
 
   /**
-   * The platform begins another life of the object while this one is at work, and finishes that within
+   * The platform begins another instance of the object while this one is at work, and finishes that within
    * `overlapMs`. Only if all writes are on disk: the others would be lost, as in a crash. `stillReads`: only a write
-   * shows the old life that it is superseded.
+   * shows the old instance that it is superseded.
    */
   supersede(overlapMs: number, stillReads = false): void {
     if (!this.isUp || this.#node === null || this.storage.unit > this.storage.durableUnit) return;
-    this.#haunting.begin(this.#node, this.incarnation, overlapMs, stillReads ? this.storage.copy() : null);
+    this.#haunting.begin(this.#node, this.instance, overlapMs, stillReads ? this.storage.copy() : null);
     this.#forget();
     this.#world.oracle.restarted(this.id);
   }
@@ -201,24 +201,24 @@ export class Machine implements Host {
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
     this.watch.deeds += 1;
-    const incarnation = this.#lifeAtWork;
+    const instance = this.#instanceAtWork;
     const step = (result: Answer | null): void => {
-      this.#stepOf(incarnation, () => answer(result));
+      this.#stepOf(instance, () => answer(result));
     };
     this.#leave(() => this.#wire.forward(this, to, request, timeoutMs, step));
   }
 
-  /** The life whose step this is. Its timers and the answers to its calls come back to it. */
-  get #lifeAtWork(): number {
-    return (this.#haunting.isUnderWay ? this.#haunting.incarnation : null) ?? this.incarnation;
+  /** The instance whose step this is. Its timers and the answers to its calls come back to it. */
+  get #instanceAtWork(): number {
+    return (this.#haunting.isUnderWay ? this.#haunting.instance : null) ?? this.instance;
   }
 
-  /** For calls of the present life to the archive. */
+  /** For calls of the present instance to the archive. */
   #wayOut() {
-    const incarnation = this.#lifeAtWork;
+    const instance = this.#instanceAtWork;
     return {
       leave: (effect: () => void): void => this.#leave(effect),
-      back: (answer: () => void): void => this.#stepOf(incarnation, answer),
+      back: (answer: () => void): void => this.#stepOf(instance, answer),
     };
   }
 
@@ -236,16 +236,16 @@ export class Machine implements Host {
   }
 
   sync(done: () => void): void {
-    // An old life has no writes in flight. Its callback must not run as a step of the new life, where it could write.
+    // An old instance has no writes in flight. Its callback must not run as a step of the new instance, where it could write.
     if (this.#haunting.isUnderWay) this.after(0, done);
     else this.#gate.sync(done);
   }
 
   after(ms: number, run: () => void): () => void {
-    const incarnation = this.#lifeAtWork;
+    const instance = this.#instanceAtWork;
     const timer = this.#world.scheduler.after(ms, () => {
       this.watch.timers.delete(timer);
-      this.#stepOf(incarnation, run);
+      this.#stepOf(instance, run);
     });
     this.watch.timers.add(timer);
     return () => {
@@ -279,9 +279,9 @@ export class Machine implements Host {
     return alarm;
   }
 
-  /** Begins another life. */
+  /** Begins another instance. */
   #forget(): void {
-    this.incarnation += 1;
+    this.instance += 1;
     this.#node = null;
     this.#status = null;
     this.watch.timers.clear();
@@ -295,29 +295,29 @@ export class Machine implements Host {
   }
 
   /**
-   * An event from outside may go to the old life. If that life still reads, it gets mostly the events that keep it unaware, because
+   * An event from outside may go to the old instance. If that instance still reads, it gets mostly the events that keep it unaware, because
    * they do the most harm. False if the machine is down.
    */
   #arrive(input: (node: Node) => void, keepsUnaware: (staleTerm: number) => boolean): boolean {
-    const { incarnation, staleTerm } = this.#haunting;
+    const { instance, staleTerm } = this.#haunting;
     const chance = staleTerm === null ? 0.5 : keepsUnaware(staleTerm) ? 0.95 : 0.02;
-    if (incarnation !== null && this.#world.random.chance(chance)) {
-      this.#stepOf(incarnation, input);
+    if (instance !== null && this.#world.random.chance(chance)) {
+      this.#stepOf(instance, input);
       return true;
     }
     return this.#step(input);
   }
 
-  /** Continues the work of a life. */
-  #stepOf(incarnation: number, input: (node: Node) => void): void {
-    if (incarnation === this.incarnation) this.#step(input);
-    else if (incarnation === this.#haunting.incarnation) this.#haunting.step(input);
+  /** Continues the work of an instance. */
+  #stepOf(instance: number, input: (node: Node) => void): void {
+    if (instance === this.instance) this.#step(input);
+    else if (instance === this.#haunting.instance) this.#haunting.step(input);
   }
 
   /** Runs one event in the node, which is made from storage if need be, and then all checks. False if it is down. */
   #step(input: (node: Node) => void): boolean {
     if (!this.isUp) return false;
-    const { incarnation } = this;
+    const { instance } = this;
     const before = this.watch.stillness();
     this.#status = null;
     try {
@@ -330,7 +330,7 @@ export class Machine implements Host {
       this.#thrown(error);
       return true;
     }
-    if (incarnation === this.incarnation) {
+    if (instance === this.instance) {
       this.watch.requireStill(before);
       this.#status = this.#node.status();
       this.watch.stepped(this.#status);

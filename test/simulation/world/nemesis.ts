@@ -10,7 +10,7 @@ export class Nemesis {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #network: Network;
-  /** The node that last stayed in its term with an old life of another node; that term; and until when, ms. */
+  /** The node that last stayed in its term with an old instance of another node; that term; and until when, ms. */
   #split = { partner: 0, term: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(world: World, machines: readonly Machine[], network: Network) {
@@ -26,7 +26,7 @@ export class Nemesis {
       for (const machine of this.#machines) this.crash(machine);
     });
     this.#repeat(nemesis.evictEveryMs, "eviction", () => this.#anyone().crash(0, Number.POSITIVE_INFINITY));
-    this.#repeat(nemesis.supersedeEveryMs, "overlap of two lives", () =>
+    this.#repeat(nemesis.supersedeEveryMs, "overlap of two instances", () =>
       this.#anyone().supersede(this.#world.random.float() * nemesis.overlapMsMax),
     );
     this.#repeat(disk.fullEveryMs, "disk full", () =>
@@ -44,7 +44,9 @@ export class Nemesis {
     this.#repeat(nemesis.bridgeEveryMs, "bridge between two halves", () => this.#bridge());
     this.#repeat(nemesis.oneWayEveryMs, "one-way cut", () => this.#cutOneWay());
     this.#repeat(nemesis.isolateLeaderEveryMs, "leader cut off", () => this.#isolateLeader());
-    this.#repeat(nemesis.splitLivesEveryMs, "old life that still reads", () => this.#splitLives());
+    this.#repeat(nemesis.splitInstancesEveryMs, "old instance that still reads", () =>
+      this.#splitInstances(),
+    );
     // In a ring of three, all are neighbours.
     if (this.#machines.length > 3)
       this.#repeat(nemesis.ringEveryMs, "ring of majorities", () => this.#ring());
@@ -84,10 +86,10 @@ export class Nemesis {
   }
 
   /**
-   * The leader and a follower stay in their term, one of them as an old life. Its new life can elect a leader with the rest. Reads are
-   * safe from one such life at a time, in a cluster of more than one voter (decision 21).
+   * The leader and a follower stay in their term, one of them as an old instance. Its new instance can elect a leader with the rest. Reads are
+   * safe from one such instance at a time, in a cluster of more than one voter (decision 21).
    */
-  #splitLives(): void {
+  #splitInstances(): void {
     const { random, plan, scheduler } = this.#world;
     const [leader, follower] = [this.#machines.find(({ leads }) => leads), this.#anyone()];
     const mayStillRead = scheduler.now < this.#split.until + plan.clients.timeoutMsMax;
@@ -105,7 +107,7 @@ export class Nemesis {
     this.#cutFor(this.#links().filter((link) => link.includes(partner.id) && !link.includes(twice.id)));
   }
 
-  /** For how long a message is held back, ms: the partner of an old life hears nothing of later terms, and that life reaches only it. */
+  /** For how long a message is held back, ms: the partner of an old instance hears nothing of later terms, and that instance reaches only it. */
   delayOf(sender: Machine, { from, to, term }: Message): number {
     const { partner, term: oldTerm, until } = this.#split;
     const isHeld = sender.isStale ? to !== partner : (from === partner || to === partner) && term > oldTerm;

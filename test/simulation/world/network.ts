@@ -157,10 +157,10 @@ class Call {
     this.#world = world;
     this.#from = from;
     this.#to = to;
-    const { incarnation } = from;
+    const { instance } = from;
     const { random, plan, healed, scheduler } = world;
     if (!healed && random.chance(plan.network.silentLoss)) return;
-    this.#timeout = scheduler.after(plan.network.timeoutMs, () => from.unreachable(to, incarnation));
+    this.#timeout = scheduler.after(plan.network.timeoutMs, () => from.unreachable(to, instance));
   }
 
   deliver(messages: readonly Message[], delayMs: number): void {

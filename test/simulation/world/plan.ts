@@ -89,11 +89,11 @@ export interface NemesisPlan {
   readonly oneWayEveryMs: number;
   readonly bridgeEveryMs: number;
   readonly ringEveryMs: number;
-  /** A new life of an object begins while the old one is at work, and overlaps with it for up to `overlapMsMax`. */
+  /** A new instance of an object begins while the old one is at work, and overlaps with it for up to `overlapMsMax`. */
   readonly supersedeEveryMs: number;
   readonly overlapMsMax: number;
-  /** The same, but the old life still reads its storage, and keeps its term with one other node. */
-  readonly splitLivesEveryMs: number;
+  /** The same, but the old instance still reads its storage, and keeps its term with one other node. */
+  readonly splitInstancesEveryMs: number;
   /** A node that never was a member sends a message. */
   readonly nonMemberEveryMs: number;
   readonly healAfterMsMax: number;

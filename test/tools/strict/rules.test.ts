@@ -88,8 +88,8 @@ describe("calls", () => {
 
   test.each([
     ["free", 50, "fetches", ["get", hostUrl]],
-    ["free", 1_000, "calls", ["call", "b", "life"]],
-    ["paid", 10_000, "calls", ["callKept", "b", "life"]],
+    ["free", 1_000, "calls", ["call", "b", "instance"]],
+    ["paid", 10_000, "calls", ["callKept", "b", "instance"]],
   ] as const)("an invocation on the %s plan has %i %s", async (plan, subrequests, rule, order) => {
     await platform.set({ plan });
     expect(await ask("a", "repeat", subrequests + 1, ...order)).toBe(refusals[rule]);
@@ -203,7 +203,7 @@ describe("the bill", () => {
   });
 
   test.each([
-    ["requests", ["life"]],
+    ["requests", ["instance"]],
     ["activeS", ["repeat", 20, "get", hostUrl]],
     ["rowsRead", ["sql", "SELECT * FROM json_each('[1, 2]')"]],
     ["rowsWritten", ["put", 1]],
@@ -253,19 +253,19 @@ describe("faults", () => {
     ["still calls others", ["call", "b", ...one], 1],
     ["ends at a write", ["put", 1], failures.moved],
     ["crashes alone", ["crash"], "a crash was asked for"],
-  ])("the old life of a moved object %s", async (name, order, expected) => {
-    const old = await ask(name, "life");
+  ])("the old instance of a moved object %s", async (name, order, expected) => {
+    const old = await ask(name, "instance");
     const { result } = await begin(name, ...order);
     await platform.move(name);
-    const next = await ask(name, "life");
+    const next = await ask(name, "instance");
     expect(next).not.toBe(old);
     await ask(name, "open");
     expect(await result).toBe(expected);
-    expect(await ask(name, "life")).toBe(next);
+    expect(await ask(name, "instance")).toBe(next);
     expect(await platform.usage()).toMatchObject({ rowsWritten: 0 });
   });
 
-  test("an old life never sees the rows of its successor", async () => {
+  test("an old instance never sees the rows of its successor", async () => {
     const { result } = await begin("moved", ...one);
     await platform.move("moved");
     await ask("moved", "put", 1);
@@ -274,11 +274,11 @@ describe("faults", () => {
   });
 
   test("objects adopt new code one after the other", async () => {
-    const [first, later] = [await ask("relay", "life"), await ask("later", "life")];
+    const [first, later] = [await ask("relay", "instance"), await ask("later", "instance")];
     await platform.update(300_000);
-    expect(await ask("relay", "life")).toBe(failures.updated);
-    expect([first, failures.updated]).not.toContain(await ask("relay", "life"));
-    expect(await ask("later", "life")).toBe(later);
+    expect(await ask("relay", "instance")).toBe(failures.updated);
+    expect([first, failures.updated]).not.toContain(await ask("relay", "instance"));
+    expect(await ask("later", "instance")).toBe(later);
   });
 });
 

@@ -196,7 +196,7 @@ describe("an immutable page", () => {
     expect(await cached(immutable, "timed")).toMatchObject(problem(404, "log-not-found"));
   });
 
-  test("is not served for a new life of its name, whose own page is then kept", async () => {
+  test("is not served for a new incarnation of its name, whose own page is then kept", async () => {
     await put("b", {});
     await append("b", "x", "y", "z");
     await losePurges();

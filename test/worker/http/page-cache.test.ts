@@ -102,7 +102,7 @@ describe("If-None-Match", () => {
     expect((await read("from=2&limit=1", second)).status).toBe(304);
   });
 
-  test("of an earlier life of the log is not of this one", async () => {
+  test("of an earlier incarnation of the log is not of this one", async () => {
     const tag = await etag("from=0&limit=2");
     await api.send("DELETE", "/v1/logs/a");
     expect(await read("from=0&limit=2", tag)).toMatchObject(problem(404, "log-not-found"));

@@ -276,7 +276,7 @@ describe("server-sent events", () => {
     expect(text).not.toContain("event: data");
   });
 
-  test("end when another life of the stream begins, which may have another type", async () => {
+  test("end when another incarnation of the stream begins, which may have another type", async () => {
     const api = await withStream();
     api.meanwhile.push(async () => {
       await api.send("DELETE", "/v1/stream/a");

@@ -123,7 +123,7 @@ describe("caching of a read", () => {
     });
   });
 
-  test("does not carry over to the next life of a stream", async () => {
+  test("does not carry over to the next incarnation of a stream", async () => {
     const api = new Streams();
     await api.put("a", plain);
     const etag = (await api.get("a")).headers.get("ETag") ?? "";

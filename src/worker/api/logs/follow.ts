@@ -141,7 +141,7 @@ async function firstPage(
   } catch (error) {
     const isPassed = lastEvent !== null && error instanceof Problem && error.kind === "trimmed";
     const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
-    // Without a snapshot, these are the records of the name's next life. They don't continue the reader's state.
+    // Without a snapshot, these are the records of the name's next incarnation. They don't continue the reader's state.
     if (!again?.page.snapshot) throw error;
     return again;
   }

@@ -25,7 +25,7 @@ import { PageReader } from "../../reading/page-reader.ts";
 import {
   type AskedPage,
   keptHeaders,
-  keptLife,
+  keptIncarnation,
   longResponse,
   pageResponse,
   wholePage,
@@ -186,7 +186,7 @@ function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
 
 /**
  * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it belongs to the
- * log's present life, and its records are not trimmed. Null if the page must be read. Throws as a read does.
+ * log's present incarnation, and its records are not trimmed. Null if the page must be read. Throws as a read does.
  */
 async function revalidated(
   ctx: RequestContext,
@@ -195,10 +195,10 @@ async function revalidated(
   options: Freshness,
   ifNoneMatch: string,
 ): Promise<Response | null> {
-  const life = keptLife(asked, ifNoneMatch);
-  if (life === null || asked.from.at !== "seq") return null;
+  const incarnation = keptIncarnation(asked, ifNoneMatch);
+  if (incarnation === null || asked.from.at !== "seq") return null;
   const { log, index } = await describeLog(ctx, name, options, true);
-  if (life !== String(log.log) || asked.from.seq < log.state.earliest) return null;
+  if (incarnation !== String(log.log) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
   return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });
 }

@@ -12,12 +12,12 @@ async function send(stub: DurableObjectStub, order: Order): Promise<unknown> {
   return (await stub.fetch("https://object", { method: "POST", body: JSON.stringify(order) })).json();
 }
 
-/** By the names of the objects. Two lives of an object share its gate. */
+/** By the names of the objects. Two instances of an object share its gate. */
 const gates = new Map<string | undefined, () => void>();
 
 /** An object that breaks the platform's rules on request. */
 export class Offender extends DurableObject<Env> {
-  readonly #life = crypto.randomUUID();
+  readonly #instance = crypto.randomUUID();
   #kept: DurableObjectStub | null = null;
   #timer: number | null = null;
   #lateMs: number | null = null;
@@ -52,7 +52,7 @@ export class Offender extends DurableObject<Env> {
     this.#lateMs = Date.now() - (info?.scheduledTime ?? Number.NaN);
   }
 
-  life = () => this.#life;
+  instance = () => this.#instance;
   lateMs = () => this.#lateMs;
   setAlarm = () => this.ctx.storage.setAlarm(Date.now());
   call = (...order: Order) => send(this.env.OBJECTS.getByName(order[0]), order);

@@ -59,7 +59,7 @@ describe("a snapshot", () => {
     expect((await read()).json).toMatchObject({ snapshot: { json: "right" }, records: [], closed: true });
   });
 
-  test("of a deleted log does not get into the name's next life", async () => {
+  test("of a deleted log does not get into the name's next incarnation", async () => {
     await save("before=3");
     await api.send("DELETE", "/v1/logs/a");
     expect(await save("before=4")).toMatchObject(problem(404, "log-not-found"));

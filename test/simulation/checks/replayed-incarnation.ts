@@ -3,7 +3,7 @@ import { slotOf } from "../../../src/core/log/slot.ts";
 import type { AppSnapshot, LogState, Volume } from "../../../src/core/log/types.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
 
-/** A life of a log as one of its entries left it. */
+/** An incarnation of a log as one of its entries left it. */
 interface Version {
   readonly index: number;
   readonly tail: number;
@@ -35,19 +35,19 @@ interface Change {
 interface Beginning {
   readonly id: Index;
   readonly name: string;
-  readonly source: ReplayedLife | null;
+  readonly source: ReplayedIncarnation | null;
   readonly state: LogState;
   readonly records: number[];
   readonly madeAt: number;
 }
 
-/** One life of a log, computed from the Raft entries and independently of storage. */
-export class ReplayedLife {
+/** One incarnation of a log, computed from the Raft entries and independently of storage. */
+export class ReplayedIncarnation {
   readonly id: Index;
   readonly name: string;
-  readonly source: ReplayedLife | null;
+  readonly source: ReplayedIncarnation | null;
   readonly slot: number;
-  readonly forks: ReplayedLife[] = [];
+  readonly forks: ReplayedIncarnation[] = [];
   /** By sequence number. A fork has copies of its source's records. */
   readonly records: number[];
   /** Its own. */

@@ -70,7 +70,7 @@ const anyStep = fc.oneof(
 );
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
-/** A subscriber of one life of a log at a node, and where it began. */
+/** A subscriber of one incarnation of a log at a node, and where it began. */
 class Follower extends Listener {
   readonly start = this.position.next;
 }
@@ -82,7 +82,7 @@ class Scene {
   readonly #clock = new FakeHost();
   #tails = this.#opened();
   #appends = 0;
-  /** Every committed record that a node has ever shown, by life and sequence number. */
+  /** Every committed record that a node has ever shown, by incarnation and sequence number. */
   readonly #shown = new Map<string, number | undefined>();
 
   constructor() {
@@ -117,7 +117,7 @@ class Scene {
     }
   }
 
-  /** What is committed of a life that goes on; null for one that is over. */
+  /** What is committed of an incarnation that goes on; null for one that is over. */
   present({ position: { name, log } }: Follower): Page | null {
     const page = this.#page(here, name);
     return page?.log === log ? page : null;
@@ -134,7 +134,7 @@ class Scene {
     this.#trio.ask(at, { kind: "command", command: own });
   }
 
-  /** All that a node shows is what others show, and showed, of the same life. */
+  /** All that a node shows is what others show, and showed, of the same incarnation. */
   #look(): boolean {
     this.#tails.settled();
     for (const page of everyNode.flatMap((node) => names.map((log) => this.#page(node, log)))) {
@@ -207,26 +207,27 @@ class Scene {
   }
 }
 
-/** A subscriber that is still there has all of a life that goes on, and an end is told if there is one. */
-function expectRightEnd(follower: Follower, life: Page | null): void {
+/** A subscriber that is still there has all of an incarnation that goes on, and an end is told if there is one. */
+function expectRightEnd(follower: Follower, incarnation: Page | null): void {
   const { position, ended } = follower;
   switch (ended?.kind) {
     case undefined:
-      expect(life).toMatchObject({ tail: position.next, state: { closed: false } });
+      expect(incarnation).toMatchObject({ tail: position.next, state: { closed: false } });
       break;
     case "closed":
-      if (life !== null) expect(life).toMatchObject({ tail: position.next, state: { closed: true } });
+      if (incarnation !== null)
+        expect(incarnation).toMatchObject({ tail: position.next, state: { closed: true } });
       break;
     case "trimmed":
       expect(ended).toMatchObject({ earliest: expect.any(Number) });
-      if (life !== null) expect(life.earliest).toBeGreaterThan(position.next);
+      if (incarnation !== null) expect(incarnation.earliest).toBeGreaterThan(position.next);
       break;
     default:
-      expect([ended, life]).toEqual([{ kind: "deleted" }, null]);
+      expect([ended, incarnation]).toEqual([{ kind: "deleted" }, null]);
   }
 }
 
-it("whatever happens to logs and nodes, a subscriber of a life sees its records once and in order, and hears of its end", () => {
+it("whatever happens to logs and nodes, a subscriber of an incarnation sees its records once and in order, and hears of its end", () => {
   fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 100 }), (steps) => {
       const scene = new Scene();
