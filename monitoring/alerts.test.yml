@@ -177,11 +177,11 @@ tests:
               summary: A shard of the cluster main has split, so see whether you expect the load and the cost of 3 shards.
               runbook: docs/guides/incidents.md#a-shard-has-split
 
-  - name: a long copy is normal, but not a long founding, or a shard that can't split
+  - name: a long copy is normal, but not a long bootstrap, or a shard that can't split
     interval: 1m
     input_series:
       - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="0",into="2",step="copying"}', values: "0+60x30" }
-      - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="4",into="6",step="founding"}', values: "0+60x30" }
+      - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="4",into="6",step="bootstrapping"}', values: "0+60x30" }
       - { series: 'timberline_shard_overloaded{cluster="main",shard="c",mark="load",reason="uneven"}', values: "1x30" }
       - { series: 'timberline_shard_overloaded{cluster="eu",shard="0",mark="storage",reason="shards-max"}', values: "1x30" }
     alert_rule_test:
@@ -189,9 +189,9 @@ tests:
       - eval_time: 20m
         alertname: TimberlineSplitIsStuck
         exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, shard: 4, into: 6, step: founding }
+          - exp_labels: { severity: warning, cluster: main, shard: 4, into: 6, step: bootstrapping }
             exp_annotations:
-              summary: The split of shard 4 of main has been founding for 20m 0s, so see which node it waits for.
+              summary: The split of shard 4 of main has been bootstrapping for 20m 0s, so see which node it waits for.
               runbook: docs/guides/incidents.md#a-split-is-stuck
       - { eval_time: 10m, alertname: TimberlineCannotSplit }
       - eval_time: 20m

@@ -79,7 +79,7 @@ groups:
           runbook: docs/guides/incidents.md#a-shard-has-split
 
       - alert: TimberlineSplitIsStuck
-        expr: timberline_shard_split_step_seconds{step="founding"} > 60 or timberline_shard_split_step_seconds{step=~"copying|clearing"} > 3600
+        expr: timberline_shard_split_step_seconds{step="bootstrapping"} > 60 or timberline_shard_split_step_seconds{step=~"copying|clearing"} > 3600
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -70,10 +70,10 @@ export interface ShardSplit {
   /** The id of the new shard. That shard shows its own `clearing` too. */
   readonly into: string;
   /**
-   * `copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the shard
+   * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have started. `clearing`: the shard
    * deletes its copies of the other shard's logs.
    */
-  readonly step: "copying" | "founding" | "clearing";
+  readonly step: "copying" | "bootstrapping" | "clearing";
   /** The time since the split's last step, ms. */
   readonly stepMs: number;
   /** The nodes of the new shard that the leader waits for. */

@@ -15,8 +15,8 @@ import type { Index, NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type {
   Answer,
-  FoundAnswer,
-  FoundRequest,
+  BootstrapAnswer,
+  BootstrapRequest,
   JoinAnswer,
   JoinRequest,
   Request,
@@ -28,7 +28,7 @@ import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
 import type { MemberRequest } from "./requests/context.ts";
 import { salvagePart, salvageRows } from "./salvage.ts";
-import { Founding } from "./splits/founding.ts";
+import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 
 /**
@@ -43,7 +43,7 @@ export class Node {
   #boot: Boot | null = null;
   #member: Member | null = null;
   /** Set for a node of a shard that is split off, until it is initialized. */
-  #founding: Founding | null = null;
+  #bootstrapping: Bootstrapping | null = null;
   #damaged: Damaged | null = null;
   /** See `JoinRequest`. */
   #nonce: string | undefined;
@@ -66,7 +66,7 @@ export class Node {
     if (!isFault(error, "damaged")) return false;
     console.error(`this node takes no further part, and will be replaced: ${error.message}`);
     this.#member = null;
-    this.#founding = null;
+    this.#bootstrapping = null;
     this.#damaged = Damaged.after(this.#host, error.message);
     this.#boot = this.#damaged.boot;
     return true;
@@ -77,11 +77,11 @@ export class Node {
     const boot = stored && isTombstone(stored.identity) ? asRemoved(stored) : stored;
     const origin = boot?.identity.origin;
     this.#boot = boot;
-    this.#founding = null;
+    this.#bootstrapping = null;
     if (boot?.damage !== undefined) this.#damaged = new Damaged(this.#host, boot);
     else if (boot?.phase === "started") this.#member = new Member(this.#host, this.#options, boot);
     else if (boot && origin)
-      this.#founding = new Founding(this.#host, this.#options, boot, origin, () => this.#load());
+      this.#bootstrapping = new Bootstrapping(this.#host, this.#options, boot, origin, () => this.#load());
   }
 
   /** Null for a node that belongs to no shard. */
@@ -119,9 +119,9 @@ export class Node {
     return true;
   }
 
-  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be initialized (`Founding`). */
+  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be initialized (`Bootstrapping`). */
   start(): boolean {
-    if (this.#boot === null || this.#founding !== null || this.#damaged !== null) return false;
+    if (this.#boot === null || this.#bootstrapping !== null || this.#damaged !== null) return false;
     if (this.#member !== null) return true;
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
@@ -137,14 +137,14 @@ export class Node {
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
       if (this.#member !== null) this.#member.receive(messages, reply);
-      else if (this.#founding?.state === "pulling") reply([]);
+      else if (this.#bootstrapping?.state === "pulling") reply([]);
       else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
     };
     // An old instance may be empty while the new one is a sound member.
     if (this.#boot === null) this.#host.storage.assertCurrent();
     this.start();
-    if (this.#founding === null) deliver();
-    else this.#founding.wait(this.#options.electionTimeoutMs / 2, deliver);
+    if (this.#bootstrapping === null) deliver();
+    else this.#bootstrapping.wait(this.#options.electionTimeoutMs / 2, deliver);
   }
 
   /** Messages to this peer were lost, or may have been. */
@@ -167,13 +167,13 @@ export class Node {
     const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
     if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
     else if (request.kind === "salvage-part") salvagePart(this.#host, request, answer);
-    else if (request.kind === "found") this.#found(request, timeoutMs / 2, answer);
+    else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
-    else if (this.#founding === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
+    else if (this.#bootstrapping === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
     else {
       const since = this.#host.now();
-      this.#founding.hold(request, timeoutMs / 2, () => {
+      this.#bootstrapping.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
         if (this.#member === null) answer(notLeader);
         else serveIn(this.#member, request, leftMs, mayHandOn, answer);
@@ -190,20 +190,20 @@ export class Node {
   }
 
   /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not initialized again. */
-  #found(request: FoundRequest, waitMs: number, answer: (answer: FoundAnswer) => void): void {
+  #bootstrap(request: BootstrapRequest, waitMs: number, answer: (answer: BootstrapAnswer) => void): void {
     const report = (): void => {
-      const { state = "initialized", upTo = 0 } = this.#founding ?? {};
+      const { state = "initialized", upTo = 0 } = this.#bootstrapping ?? {};
       const member = this.#member;
       const known = member && { members: membersOf(committedConfiguration(member.raft.state)) };
-      answer({ kind: "found", state, upTo, ...known });
+      answer({ kind: "bootstrap", state, upTo, ...known });
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
     // Tombstones and added members have another identity than the one in the call. They name the members too.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
-      answer({ kind: "found", state: "absent", upTo: 0 });
-    else if (this.#founding === null) report();
-    else this.#founding.called(request, waitMs, report);
+      answer({ kind: "bootstrap", state: "absent", upTo: 0 });
+    else if (this.#bootstrapping === null) report();
+    else this.#bootstrapping.called(request, waitMs, report);
   }
 
   /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a shard. */
@@ -223,7 +223,7 @@ export class Node {
 
   /** The alarm rang: maybe late, early or twice. */
   alarm(): void {
-    this.#founding?.alarm();
+    this.#bootstrapping?.alarm();
     this.#member?.alarm();
     this.#damaged?.alarm();
   }
@@ -237,7 +237,7 @@ export class Node {
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
-    return status && this.#founding?.state === "given-up" ? { ...status, isRemoved: true } : status;
+    return status && this.#bootstrapping?.state === "given-up" ? { ...status, isRemoved: true } : status;
   }
 }
 

@@ -19,7 +19,7 @@ export interface Shard {
   readonly name: string;
   /** How many shards the cluster had at its bootstrap. This may be only what is configured: `MembershipCache.exact` has the true number. */
   readonly shards: number;
-  /** Set for a shard that a split has made. It has no bootstrap. */
+  /** Set for a shard that a split has made. Its nodes bootstrap from the old shard, never empty. */
   readonly isSplitOff?: true;
   /** The regions of its bootstrap. */
   readonly regions: readonly string[];

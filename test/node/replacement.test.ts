@@ -230,7 +230,7 @@ describe("the leader replaces nobody", () => {
     fleet.pass(100);
     fleet.wipe("main/3");
     fleet.pass(10_000);
-    expect([joins, stepOf(fleet)]).toEqual([[], "founding"]);
+    expect([joins, stepOf(fleet)]).toEqual([[], "bootstrapping"]);
     fleet.passes = () => true;
     untilVoters(fleet, "main/1", [1, 2, 4]);
   });

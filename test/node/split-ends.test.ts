@@ -34,11 +34,11 @@ test("the new nodes of a cancelled split give up for good", () => {
 test("a split is not cancelled once the logs have moved, even if all new nodes lose their storage", () => {
   const fleet = filled();
   fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => stepOf(fleet) === "founding");
+  fleet.until(() => stepOf(fleet) === "bootstrapping");
   for (const node of newNodes) fleet.wipe(node);
   fleet.pass(60_000);
   expect(fleet.ask("main/1", cancel)).toMatchObject({ reason: "no-such-split" });
-  expect(fleet.node("main/1").status()?.split).toMatchObject({ step: "founding", waitsFor: [1, 2, 3] });
+  expect(fleet.node("main/1").status()?.split).toMatchObject({ step: "bootstrapping", waitsFor: [1, 2, 3] });
   expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ reason: "moved" });
   expect(fleet.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { kind: "appended" } });
 });

@@ -158,7 +158,7 @@ describe("a split", () => {
     for (let seq = 3; seq < 12; seq += 1) fleet.ask("main/1", batch(low, seq));
     expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.pass(3_000);
-    expect(fleet.node("main/1").status()?.split).toMatchObject({ step: "founding", waitsFor: [3] });
+    expect(fleet.node("main/1").status()?.split).toMatchObject({ step: "bootstrapping", waitsFor: [3] });
     expect(fleet.node("main~8/3").start()).toBe(false);
     fleet.restart("main~8/3");
     fleet.passes = () => true;

@@ -54,7 +54,7 @@ export function split(fleet: Fleet): void {
 /** Cuts nodes off from the moment at which the step `split` is in the leader's log. */
 export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
   fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => stepOf(fleet) === "founding");
+  fleet.until(() => stepOf(fleet) === "bootstrapping");
   fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
 }
 

@@ -22,7 +22,7 @@ test("a damaged term does not make the old shard remove the volumes of the new o
     await nodes.isolate().appendRecords(moved, { data: ".".repeat(700) });
   fleet.pass(25_000);
   const volumes = [...bucket.objects.keys()];
-  expect([volumes.length, nodes.stepAt("main/1")]).toEqual([3, "founding"]);
+  expect([volumes.length, nodes.stepAt("main/1")]).toEqual([3, "bootstrapping"]);
 
   // As in a large database, the scrubber has not come to this row yet.
   const { storage, database } = fleet.host("main/1");

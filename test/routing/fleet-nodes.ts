@@ -90,7 +90,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     this.fleet.ask(`${shard}/1`, { kind: "read-index" });
     this.fleet.until(() => this.stepAt(`${shard}/1`) === undefined);
     expect(this.fleet.ask(`${shard}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
-    this.fleet.until(() => this.stepAt(`${shard}/1`) === "founding");
+    this.fleet.until(() => this.stepAt(`${shard}/1`) === "bootstrapping");
   }
 
   /** Splits a shard, and waits until it has deleted the logs of the new shard. */

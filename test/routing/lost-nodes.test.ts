@@ -235,7 +235,7 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.fleet.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
   nodes.fleet.wipe("main~8/3");
   nodes.fleet.pass(3_000);
-  expect(nodes.stepAt("main/1")).toBe("founding");
+  expect(nodes.stepAt("main/1")).toBe("bootstrapping");
   await replace("8", 3);
   expect(nodes.fleet.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
   expect(nodes.stepAt("main/1")).toBeUndefined();

@@ -2,7 +2,7 @@ import type { ShardOverload, ShardSplit, ShardSummary } from "../cluster-status.
 import { span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck, ms. */
-const stepMsMax = { copying: 3_600_000, founding: 60_000, clearing: 3_600_000 } as const;
+const stepMsMax = { copying: 3_600_000, bootstrapping: 60_000, clearing: 3_600_000 } as const;
 
 /** What a split does, for somebody who is about to ask for one. */
 export const splitExplanation =
@@ -17,7 +17,7 @@ function progressText(id: string, split: ShardSplit): string {
   const { into, step } = split;
   const doing = {
     copying: `step 1 of 3: the nodes of the new shard ${into} copy its logs`,
-    founding: `step 2 of 3: the logs have moved, and the nodes of shard ${into} start`,
+    bootstrapping: `step 2 of 3: the logs have moved, and the nodes of shard ${into} start`,
     clearing: "step 3 of 3: it deletes its copies of the other shard's logs",
   }[step];
   return `Shard ${id} ${id === into ? "has split off" : "splits"}, ${doing}.${waitsText(split)}`;
@@ -35,7 +35,7 @@ export function stuckText(split: ShardSplit): string | null {
   if (stepMs <= stepMsMax[step]) return null;
   const todo = {
     copying: "If it does not end, give it up: `timberline shards cancel`.",
-    founding: `Until it ends, the old shard frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
+    bootstrapping: `Until it ends, the old shard frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
     clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
   }[step];
   return `It serves, but the split into shard ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;

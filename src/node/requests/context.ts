@@ -5,9 +5,9 @@ import type { Index, NodeId, Term } from "../../core/raft/types.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type {
   Answer,
+  BootstrapRequest,
   Failure,
   FailureReason,
-  FoundRequest,
   JoinRequest,
   QueryRequest,
   Request,
@@ -112,7 +112,7 @@ export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kin
 /** Requests for a node that takes part in its shard. */
 export type MemberRequest = Exclude<
   Request,
-  FoundRequest | JoinRequest | SalvageRequest | SalvagePartRequest
+  BootstrapRequest | JoinRequest | SalvageRequest | SalvagePartRequest
 >;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */

@@ -9,7 +9,7 @@ import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../core/
 import type { Leader } from "../../core/raft/state.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import type { FoundAnswer, FoundRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
+import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
 import type { NodeParts } from "../host.ts";
 
@@ -28,7 +28,7 @@ interface Contact {
   readonly id: NodeId;
   isCalling: boolean;
   /** Its last answer. Null: the last call got none, or no call has ended yet. */
-  answer: FoundAnswer | null;
+  answer: BootstrapAnswer | null;
   /** When the last call began that the node answered with all rows up to that call. */
   readyAt: number;
   /** The most rows that it has reported, and when it first reported them. */
@@ -76,9 +76,9 @@ export class Splitter {
     if (split === null) return null;
     const { at, regions, steps, timestamp: since } = split;
     if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
-    const step = steps.split === NEVER ? "copying" : "founding";
+    const step = steps.split === NEVER ? "copying" : "bootstrapping";
     const isDone = (one: Contact): boolean =>
-      step === "copying" ? this.#isReady(one) : this.#isFounded(one);
+      step === "copying" ? this.#isReady(one) : this.#isBootstrapped(one);
     const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
     return { at, regions, since, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
   }
@@ -167,7 +167,7 @@ export class Splitter {
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
     const contacts = this.#contacts;
     if (split.steps.split !== NEVER)
-      return contacts.every((contact) => this.#isFounded(contact)) ? "released" : null;
+      return contacts.every((contact) => this.#isBootstrapped(contact)) ? "released" : null;
     // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
     if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
     // A faulty member is replaced only after the split, and it may never hold the plan.
@@ -191,7 +191,7 @@ export class Splitter {
   }
 
   /** Whether a node needs no more rows: it is initialized, or its shard has replaced it. */
-  #isFounded({ id, answer }: Contact): boolean {
+  #isBootstrapped({ id, answer }: Contact): boolean {
     const isReplaced = this.#members.some((members) => !members.includes(id));
     return isReplaced || answer?.state === "initialized";
   }
@@ -205,7 +205,7 @@ export class Splitter {
 
   /**
    * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one knows that a first node was
-   * replaced. Only a call before the step `split` founds a node, so added ones are called only after it.
+   * replaced. Only a call before the step `split` sets up a node, so added ones are called only after it.
    */
   #toCall({ steps, regions }: Split): readonly Contact[] {
     if (steps.split === NEVER) return this.#contacts;
@@ -225,10 +225,10 @@ export class Splitter {
     host.ask({ shard, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
       enter(() => {
         contact.isCalling = false;
-        contact.answer = answer?.kind === "found" ? answer : null;
+        contact.answer = answer?.kind === "bootstrap" ? answer : null;
         if (
           contact.answer?.state === "initialized" &&
-          this.#contacts.some((one) => hasEnded(one) && !this.#isFounded(one))
+          this.#contacts.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
         )
           // The new shard must replace a node that will never be initialized. If that is its first leader, nothing else wakes it.
           host.ask({ shard, id, region }, { kind: "read-index" }, this.#options.electionTimeoutMs, () => {});
@@ -241,7 +241,7 @@ export class Splitter {
     );
   }
 
-  #callFor(split: Split, id: NodeId): FoundRequest {
+  #callFor(split: Split, id: NodeId): BootstrapRequest {
     const { at, regions, steps } = split;
     const { shard, shards } = this.#parts.identity;
     const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
@@ -254,7 +254,7 @@ export class Splitter {
     );
     const origin = { shard, index: steps.planned, members };
     const identity = { ...own, ...(shards !== undefined && { shards }), origin };
-    return { kind: "found", identity, members, index: isSplit ? steps.split : commitIndex, isSplit };
+    return { kind: "bootstrap", identity, members, index: isSplit ? steps.split : commitIndex, isSplit };
   }
 
   /**

@@ -25,7 +25,7 @@ const answerKinds = {
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
-  found: ["found"],
+  bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-part": ["salvaged-part"],
   join: ["joined"],

@@ -40,7 +40,7 @@ export type Request = Carried &
     | TransferRequest
     | MembersRequest
     | SplitRequest
-    | FoundRequest
+    | BootstrapRequest
     | SalvageRequest
     | SalvagePartRequest
     | JoinRequest
@@ -119,8 +119,8 @@ export interface SplitRequest {
 }
 
 /** The leader of a shard that splits calls a node of the new shard. The node answers once it has the rows up to `index`. */
-export interface FoundRequest {
-  readonly kind: "found";
+export interface BootstrapRequest {
+  readonly kind: "bootstrap";
   /** A node without an identity takes this one, but only before the step `split`. */
   readonly identity: Identity;
   readonly isSplit: boolean;
@@ -292,7 +292,7 @@ export type Answer = Mapped &
     | MembersAnswer
     | MembersRefused
     | SplitAnswer
-    | FoundAnswer
+    | BootstrapAnswer
     | Salvaged
     | SalvagedPart
     | JoinAnswer
@@ -317,8 +317,8 @@ export type SplitRefusal =
   | "no-such-split";
 
 /** How far a node of a new shard is. */
-export interface FoundAnswer {
-  readonly kind: "found";
+export interface BootstrapAnswer {
+  readonly kind: "bootstrap";
   /** `given-up`: it will never be initialized, because its split is over. `absent`: it has lost its storage. */
   readonly state: "pulling" | "initialized" | "given-up" | "absent";
   /** While it pulls: it has the rows up to this index. */

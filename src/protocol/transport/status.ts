@@ -51,10 +51,10 @@ export interface Status {
 /** A split that is under way. */
 export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   /**
-   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `founding`: the logs have moved, and not all new
+   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `bootstrapping`: the logs have moved, and not all new
    * nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.
    */
-  readonly step: "copying" | "founding" | "clearing";
+  readonly step: "copying" | "bootstrapping" | "clearing";
   /** When the last step was written, ms since the epoch. */
   readonly since: number;
   /** The nodes of the new shard that the leader waits for. */

@@ -189,7 +189,7 @@ describe("the health of a shard that splits, or needs to", () => {
 
   test.each([
     ["well", /^All is well/, splitting("copying", 600_000)],
-    ["well", /^All is well/, splitting("founding", 2_000)],
+    ["well", /^All is well/, splitting("bootstrapping", 2_000)],
     [
       "warning",
       /copying for 2 h\. It waits for node 3 \(oc\).*shards cancel`/,
@@ -197,8 +197,8 @@ describe("the health of a shard that splits, or needs to", () => {
     ],
     [
       "warning",
-      /founding for 2 min.* `timberline members replace 3 --shard 8`\.$/,
-      splitting("founding", 120_000),
+      /bootstrapping for 2 min.* `timberline members replace 3 --shard 8`\.$/,
+      splitting("bootstrapping", 120_000),
     ],
     [
       "warning",

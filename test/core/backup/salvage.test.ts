@@ -321,7 +321,7 @@ describe("a salvage during a split", () => {
     scene.down.add("main~8/3");
     scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
-    expect(scene.stepAt("main/1")).toBe("founding");
+    expect(scene.stepAt("main/1")).toBe("bootstrapping");
     return scene;
   }
 
@@ -346,7 +346,7 @@ describe("a salvage during a split", () => {
   test("lets the newer shard win, although the old survivor knows only the plan", async () => {
     const scene = await lived();
     scene.fleet.ask("main/1", { kind: "split" });
-    scene.fleet.until(() => scene.stepAt("main/1") === "founding");
+    scene.fleet.until(() => scene.stepAt("main/1") === "bootstrapping");
     scene.down.add("main/3");
     scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");

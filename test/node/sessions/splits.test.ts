@@ -108,7 +108,7 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
 test("a session says `moved` before its own node has heard of the split", async () => {
   const session = new Station(fleet, "main/2");
   plan();
-  fleet.until(() => step() === "founding");
+  fleet.until(() => step() === "bootstrapping");
   fleet.passes = (_, to) => to !== "main/2";
   fleet.until(() => fleet.node("main~8/1").replica !== null);
   run(createCommand(otherHigh), "main~8/1");

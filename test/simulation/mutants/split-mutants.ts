@@ -6,7 +6,7 @@ export interface SplitMutant extends Mutant {
   readonly seed: number;
 }
 
-const founding = "src/node/splits/founding.ts";
+const bootstrapping = "src/node/splits/bootstrapping.ts";
 const splits = "src/node/splits/splits.ts";
 const splitter = "src/node/splits/splitter.ts";
 
@@ -42,7 +42,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the rows are released once most new nodes are initialized",
     file: splitter,
-    original: "contacts.every((contact) => this.#isFounded(contact))",
+    original: "contacts.every((contact) => this.#isBootstrapped(contact))",
     fault: 'contacts.filter(({ answer }) => answer?.state === "initialized").length > contacts.length / 2',
     seed: 2,
   },
@@ -63,13 +63,13 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a message of its shard starts an uninitialized node",
     file: "src/node/node.ts",
-    original: "this.#boot === null || this.#founding !== null",
+    original: "this.#boot === null || this.#bootstrapping !== null",
     fault: "this.#boot === null",
     seed: 20,
   },
   {
     name: "split: a new node's snapshot mark is its last entry",
-    file: founding,
+    file: bootstrapping,
     original: "storage.start()",
     fault: "(storage.write(snapshotTo(index, [], term)), storage.start())",
     seed: 2,

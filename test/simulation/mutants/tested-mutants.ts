@@ -114,7 +114,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "split: a node forgets that it has given up",
-    file: "src/node/splits/founding.ts",
+    file: "src/node/splits/bootstrapping.ts",
     original: "this.#removeRows(hardState)",
     fault: "this.#removeRows(null)",
     tests: "test/node/split-ends.test.ts",

@@ -59,7 +59,7 @@ export class Oracle {
   asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void {
     const { last = 0 } = this.#ledgers.get(machine.shard) ?? {};
     return (answer, readable) => {
-      if (answer.kind === "failure" || answer.kind === "found" || answer.kind === "joined") return;
+      if (answer.kind === "failure" || answer.kind === "bootstrap" || answer.kind === "joined") return;
       require(machine.isStarted, "uninitialized", () => `${machine.name} gives an answer`);
       const ledger = this.#ledgerOf(machine);
       checkAnswer(machine.name, request, answer, readable, ledger);
@@ -71,7 +71,7 @@ export class Oracle {
 
   /** An answer leaves a machine. From now on its node must keep what it says of its initialization. */
   left({ name }: Machine, answer: Answer): void {
-    if (answer.kind !== "found") return;
+    if (answer.kind !== "bootstrap") return;
     if (answer.state === "initialized") this.#initialized.add(name);
     if (answer.state === "given-up") this.#givenUp.add(name);
   }

@@ -73,9 +73,9 @@ export const growthOutput = z.object({
     .object({
       into: z.string().describe("The id of the new shard. That shard shows its own `clearing` too."),
       step: z
-        .enum(["copying", "founding", "clearing"])
+        .enum(["copying", "bootstrapping", "clearing"])
         .describe(
-          "`copying`: the new nodes copy logs. `founding`: the logs have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.",
+          "`copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.",
         ),
       step_ms: z.int().describe("The time since the split's last step."),
       waits_for: z

@@ -62,7 +62,7 @@ test("`shards cancel` cancels a split only while it copies", async () => {
   const api = await fourShards();
   const program = await programFor(api);
   const split = { at: 0xa000, regions: ["oc"], since: 0, waitsFor: [1] };
-  report(api, "main~8", { split: { ...split, step: "founding" } });
+  report(api, "main~8", { split: { ...split, step: "bootstrapping" } });
   const askNode = api.nodes.ask.bind(api.nodes);
   const cancelled = { answer: { kind: "split", at: split.at }, members: null } as const;
   const ask = vi

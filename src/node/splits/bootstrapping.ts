@@ -5,8 +5,8 @@ import { type Entry, type HardState, type Index, type NodeId, toIndex } from "..
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type {
   Answer,
-  FoundAnswer,
-  FoundRequest,
+  BootstrapAnswer,
+  BootstrapRequest,
   Pulled,
   Request,
 } from "../../protocol/transport/requests.ts";
@@ -32,7 +32,7 @@ interface Wait {
  * is initialized asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
  * votes and answers nothing before. Late, lost or doubled calls can delay the initialization, but don't change its result.
  */
-export class Founding {
+export class Bootstrapping {
   readonly #host: Host;
   readonly #options: NodeOptions;
   readonly #identity: Identity;
@@ -50,7 +50,7 @@ export class Founding {
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
   /** `given-up` is a durable promise never to be initialized. */
-  state: Exclude<FoundAnswer["state"], "absent">;
+  state: Exclude<BootstrapAnswer["state"], "absent">;
 
   /** `onInitialized` is called once the node's storage is that of a started node. */
   constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onInitialized: () => void) {
@@ -66,7 +66,7 @@ export class Founding {
   }
 
   /** Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
-  called({ members, index }: FoundRequest, timeoutMs: number, done: () => void): void {
+  called({ members, index }: BootstrapRequest, timeoutMs: number, done: () => void): void {
     this.#sources = members;
     if (this.upTo >= index) done();
     else this.wait(timeoutMs, done, index);
@@ -150,7 +150,7 @@ export class Founding {
     this.#addSources(answer?.voters ?? []);
     this.#unknownAnswers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
-    // A late call has founded this node after its cluster was erased. No split can rely on a node without rows.
+    // A late call has set up this node after its cluster was erased. No split can rely on a node without rows.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || page?.isOver) {
       this.#giveUp();
