@@ -37,7 +37,7 @@ export class NodeCounters implements Counters {
     /** Each reason starts at 0. Otherwise Prometheus misses its first increase. */
     failures: zeros(failureReasons),
     lostCalls: {},
-    snapshotSegments: 0,
+    snapshotChunks: 0,
     elections: 0,
     leaderChanges: 0,
     leaderlessMs: 0,
@@ -64,7 +64,7 @@ export class NodeCounters implements Counters {
 
   sent(messages: readonly Message[]): void {
     this.calls += 1;
-    for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotSegments += 1;
+    for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotChunks += 1;
   }
 
   /** A call to this peer got no answer. */

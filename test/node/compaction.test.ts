@@ -118,8 +118,8 @@ it("one committed entry stays, though it is larger than the tail may be", () => 
 const made = command(1, madeLog("a", 0, 1));
 const again = command(5, madeLog("a", 7, 3));
 
-function segment(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
-  return between(1, 2).in(1).segment({ prevIndex, lastIndex, lastTerm: 1, snapshotIndex: 6, entries });
+function chunk(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
+  return between(1, 2).in(1).chunk({ prevIndex, lastIndex, lastTerm: 1, snapshotIndex: 6, entries });
 }
 
 /** A local read of what a node says of "a". */
@@ -140,11 +140,11 @@ const next = between(1, 2)
 describe("a reader is never shown half of a snapshot", () => {
   it("and waits until all of it is there", () => {
     const { node } = started(2, 3);
-    hear(node, segment(0, 1, [made]));
+    hear(node, chunk(0, 1, [made]));
     const answers = describeAt(node);
-    hear(node, segment(1, 5, [again]));
+    hear(node, chunk(1, 5, [again]));
     expect([answers, node.status()?.commitIndex]).toEqual([[], 5]);
-    hear(node, segment(5, 6, []));
+    hear(node, chunk(5, 6, []));
     expect(answers).toMatchObject([{ index: 6, result: { tail: 7, state: { earliest: 7, createdAt: 3 } } }]);
   });
 
@@ -170,13 +170,13 @@ describe("a reader is never shown half of a snapshot", () => {
       node,
       between(1, 2)
         .in(1)
-        .segment({ ...parts, prevIndex: 0, lastIndex: 5, entries: halves[0] }),
+        .chunk({ ...parts, prevIndex: 0, lastIndex: 5, entries: halves[0] }),
     );
     hear(
       node,
       between(1, 2)
         .in(1)
-        .segment({ ...parts, prevIndex: 5, lastIndex: 8, entries: halves[1] }),
+        .chunk({ ...parts, prevIndex: 5, lastIndex: 8, entries: halves[1] }),
     );
     const whole = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
     const page = evaluate({ kind: "page", name: "f", ...whole }, host.storage, toIndex(8));
@@ -185,13 +185,13 @@ describe("a reader is never shown half of a snapshot", () => {
 
   it("nor after a restart in the middle", () => {
     const { host } = started(2, 3);
-    hear(new Node(host, options), segment(0, 1, [made]));
+    hear(new Node(host, options), chunk(0, 1, [made]));
     const node = new Node(host, options);
     const entries = [2, 3, 4].map((index) => noop(index));
     hear(node, between(1, 2).in(1).append({ prevIndex: 1, prevTerm: 1, entries, commitIndex: 4 }));
     const answers = describeAt(node);
     expect([answers, node.status()?.commitIndex]).toEqual([[], 4]);
-    hear(node, segment(4, 5, [again]), segment(5, 6, []), next);
+    hear(node, chunk(4, 5, [again]), chunk(5, 6, []), next);
     expect(answers).toHaveLength(1);
   });
 
@@ -206,9 +206,9 @@ describe("a reader is never shown half of a snapshot", () => {
     const query = { kind: "page", name: "a", from: { at: "tail" }, until: null, ...limits } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
     node.request(request, 5_000, true, (answer) => answers.push(answer));
-    hear(node, segment(1, 4, []));
+    hear(node, chunk(1, 4, []));
     expect(answers).toEqual([]);
-    hear(node, segment(4, 6, [again]));
+    hear(node, chunk(4, 6, [again]));
     expect(answers).toMatchObject([{ index: 6, result: { kind: "page", from: 7, tail: 7 } }]);
   });
 });
@@ -227,7 +227,7 @@ describe("a leader that was deposed", () => {
     host.flush();
     hear(
       node,
-      between(2, 1).in(2).segment({ prevIndex: 0, lastIndex: 4, lastTerm: 2, snapshotIndex: 4, entries: [] }),
+      between(2, 1).in(2).chunk({ prevIndex: 0, lastIndex: 4, lastTerm: 2, snapshotIndex: 4, entries: [] }),
     );
     expect(answers).toMatchObject([{ kind: "failure", reason: "outcome-unknown" }]);
   });

@@ -63,8 +63,8 @@ function appended(index: number, start: number, length = 1, to = log): Entry {
   return command(index, { ...entry, log: to, producer: null });
 }
 
-function segment(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
-  return from.segment({ prevIndex, lastIndex, lastTerm: 1, snapshotIndex: 6, entries });
+function chunk(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
+  return from.chunk({ prevIndex, lastIndex, lastTerm: 1, snapshotIndex: 6, entries });
 }
 
 describe("a node shows what is committed, and all of it", () => {
@@ -125,9 +125,9 @@ describe("a node shows what is committed, and all of it", () => {
     const follower = new Follower();
     follower.hear(from.append({ entries: [made, appended(2, 0)], commitIndex: 2 }));
     const listener = follower.listen();
-    follower.hear(segment(2, 4, [appended(3, 1), appended(4, 2)]));
+    follower.hear(chunk(2, 4, [appended(3, 1), appended(4, 2)]));
     expect([listener.seqs, follower.readableIndex]).toEqual([[0], null]);
-    follower.hear(segment(4, 6, [appended(5, 3)]));
+    follower.hear(chunk(4, 6, [appended(5, 3)]));
     const next = from.append({ prevIndex: 6, prevTerm: 1, entries: [noop(7)], commitIndex: 7 });
     follower.hear(next);
     expect([listener.seqs, follower.readableIndex]).toEqual([[0, 1, 2, 3], 7]);

@@ -25,7 +25,7 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   advance(state, leader, now);
 }
 
-/** The peer has answered a segment of a snapshot. It holds the leader's log up to its commit index. */
+/** The peer has answered a snapshot chunk. It holds the leader's log up to its commit index. */
 export function onInstallSnapshotResponse(
   state: State,
   leader: Leader,

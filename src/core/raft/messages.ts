@@ -96,32 +96,32 @@ export interface AppendEntriesRejected extends Envelope {
   /** The follower's last entry that may match: its term is not above the request's `prevTerm`. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
-  /** The follower's commit index. If the follower needs a snapshot, the segments begin there. */
+  /** The follower's commit index. If the follower needs a snapshot, the chunks begin there. */
   readonly commitIndex: Index;
 }
 
 /**
- * A segment of the sender's snapshot (paper figure 13, but cut by rows): the rows that are left between two committed
+ * A chunk of the sender's snapshot (paper figure 13, but cut by rows): the rows that are left between two committed
  * indexes.
  */
 export interface InstallSnapshot extends Question {
   readonly type: "InstallSnapshot";
-  /** Where the segment before this one ended. */
+  /** Where the chunk before this one ended. */
   readonly prevIndex: Index;
-  /** Where this segment ends, and the term of that entry. The entry itself may be left out. */
+  /** Where this chunk ends, and the term of that entry. The entry itself may be left out. */
   readonly lastIndex: Index;
   readonly lastTerm: Term;
   /** Rows that were dead as of this index may be left out. At or after `lastIndex`. */
   readonly snapshotIndex: Index;
   readonly entries: readonly Entry[];
-  /** See `segmentChecksum`. */
+  /** See `chunkChecksum`. */
   readonly checksum: number;
 }
 
-/** The answer to every segment. The follower refused the segment if `prevIndex` is beyond `commitIndex`. */
+/** The answer to every chunk. The follower refused the chunk if `prevIndex` is beyond `commitIndex`. */
 export interface InstallSnapshotResponse extends Envelope {
   readonly type: "InstallSnapshotResponse";
-  /** The segment's `prevIndex`. */
+  /** The chunk's `prevIndex`. */
   readonly prevIndex: Index;
   /** The follower's commit index afterwards: it holds the leader's log up to here. */
   readonly commitIndex: Index;
@@ -187,9 +187,9 @@ export function isIntact(entry: Entry): boolean {
   return checksumOf(entry) === entry.checksum;
 }
 
-/** CRC-32C over a segment's bounds and over its entries' indexes and checksums. */
-export function segmentChecksum(segment: Omit<InstallSnapshot, "checksum">): number {
-  const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = segment;
+/** CRC-32C over a chunk's bounds and over its entries' indexes and checksums. */
+export function chunkChecksum(chunk: Omit<InstallSnapshot, "checksum">): number {
+  const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = chunk;
   const covered = entries.flatMap(({ index, checksum }) => [index, checksum]);
   const words = new Float64Array([prevIndex, lastIndex, lastTerm, snapshotIndex, ...covered]);
   return crc32c(new Uint8Array(words.buffer));

@@ -7,7 +7,7 @@ import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
  *
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
  * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
- * - `snapshot`: the peer lacks compacted entries. Segments are sent without waiting for answers, from its commit index on.
+ * - `snapshot`: the peer lacks compacted entries. Chunks are sent without waiting for answers, from its commit index on.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
@@ -18,14 +18,14 @@ export interface Progress {
    * restart may be lower than what the peer holds.
    */
   nextIndex: Index;
-  /** In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: segments wait until the peer answers. */
+  /** In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: chunks wait until the peer answers. */
   paused: boolean;
-  /** The last index of each unanswered message. Only segments and AppendEntries with entries count. */
+  /** The last index of each unanswered message. Only snapshot chunks and AppendEntries with entries count. */
   inflight: Index[];
   /** In `snapshot`: the peer's last known commit index. `toldAt`: when it last grew, or when sending began again, ms. */
   told: Index;
   toldAt: number;
-  /** In `snapshot`: the commit index at which the last resending of segments began. Null: none were resent. */
+  /** In `snapshot`: the commit index at which the last resending of chunks began. Null: none were resent. */
   resentFrom: Index | null;
   /** When anything was last sent, ms. */
   sentAt: number;
@@ -104,7 +104,7 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 
 /**
  * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a snapshot: the peer commits
- * each segment as it installs it, and rejects heartbeats.
+ * each chunk as it installs it, and rejects heartbeats.
  */
 export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
   return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);

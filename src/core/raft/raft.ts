@@ -31,7 +31,7 @@ type Proposed = Pick<Entry, "index" | "term">;
  */
 export class Raft {
   readonly #state: State;
-  /** Entries and segments that arrived damaged, and were dropped with their message. */
+  /** Entries and snapshot chunks that arrived damaged, and were dropped with their message. */
   corruptEntries = 0;
 
   constructor(init: RaftInit, now: number) {

@@ -15,10 +15,10 @@ export interface Persist {
 /** Whether a sleep ends with a new entry. The entry voids the sleep mark, so the mark need not be cleared. */
 export const voidsMark = ({ sleep, append }: Persist): boolean => sleep === "awake" && append.length > 0;
 
-/** A new snapshot mark. If a segment came in and the log was shorter, the log now ends at the mark. */
+/** A new snapshot mark. If a chunk came in and the log was shorter, the log now ends at the mark. */
 export interface SnapshotWrite {
   readonly mark: SnapshotMark;
-  /** The segment's entries between the end of the log and the mark. Their indexes may have gaps. */
+  /** The chunk's entries between the end of the log and the mark. Their indexes may have gaps. */
   readonly rows: readonly Entry[];
 }
 

@@ -14,11 +14,11 @@ import { onLeaderDurable } from "./follower-commit.ts";
 import { newestFormat } from "./format.ts";
 import {
   type AppendEntries,
+  chunkChecksum,
   type InstallSnapshot,
   isIntact,
   type Message,
   type Removed,
-  segmentChecksum,
 } from "./messages.ts";
 import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
 import { onInstallSnapshot } from "./snapshot.ts";
@@ -132,7 +132,7 @@ function dispatch(state: State, message: OfTerm, now: number): void {
   }
 }
 
-/** Only the leader of the current term sends entries and segments. So the leader was heard, whatever the message contains. */
+/** Only the leader of the current term sends entries and snapshot chunks. So the leader was heard, whatever the message contains. */
 function followSender(state: State, { from }: Message, now: number): void {
   invariant(state.role.name !== "leader", `two leaders in term ${state.currentTerm}`);
   becomeFollower(state, state.currentTerm, from, now, "leader-heard");
@@ -186,7 +186,7 @@ export function dismissNonMember(state: State, message: Message): void {
 interface Soundness {
   /** An unsound message is dropped, as if it were lost. */
   readonly isSound: boolean;
-  /** How many entries arrived damaged; a segment counts as one. */
+  /** How many entries arrived damaged; a chunk counts as one. */
   readonly damaged: number;
 }
 
@@ -194,7 +194,7 @@ interface Soundness {
 export function soundnessOf(message: Message): Soundness {
   if (message.type === "AppendEntries") return soundnessOfEntries(message);
   if (message.type !== "InstallSnapshot") return { isSound: true, damaged: 0 };
-  const isSound = isSoundSegment(message);
+  const isSound = isSoundChunk(message);
   return { isSound, damaged: isSound ? 0 : 1 };
 }
 
@@ -207,7 +207,7 @@ function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntrie
   return { isSound: damaged === 0 && inOrder, damaged };
 }
 
-function isSoundSegment(message: InstallSnapshot): boolean {
+function isSoundChunk(message: InstallSnapshot): boolean {
   const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries, term } = message;
   const last = entries.at(-1);
   const inOrder = entries.every((entry, i) => {
@@ -219,7 +219,7 @@ function isSoundSegment(message: InstallSnapshot): boolean {
     lastIndex <= snapshotIndex &&
     lastTerm <= term &&
     (last === undefined || (last.index <= lastIndex && last.term <= lastTerm));
-  return inOrder && hasRightEnds && entries.every(isIntact) && segmentChecksum(message) === message.checksum;
+  return inOrder && hasRightEnds && entries.every(isIntact) && chunkChecksum(message) === message.checksum;
 }
 
 /** Handles entries from the leader of the current term (paper figure 2, AppendEntries, receiver). */

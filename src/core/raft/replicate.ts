@@ -2,7 +2,7 @@ import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
-import { sendSegment } from "./snapshot.ts";
+import { sendChunk } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
 import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -23,7 +23,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   openRound(leader.reads, heartbeatDue);
   for (const [peer, progress] of leader.peers) {
     stayBehindSnapshot(state, progress);
-    if (progress.mode === "snapshot") sendSegment(state, peer, progress, entriesMax);
+    if (progress.mode === "snapshot") sendChunk(state, peer, progress, entriesMax);
     const hasNews = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNews || progress.sentRound < leader.reads.round;
     const isQuestion = progress.mode === "probe" && !progress.paused;

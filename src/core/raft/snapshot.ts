@@ -1,4 +1,4 @@
-import { type InstallSnapshot, segmentChecksum } from "./messages.ts";
+import { chunkChecksum, type InstallSnapshot } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { adoptConfiguration, adoptFrom, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
@@ -10,7 +10,7 @@ export function beginSnapshot(progress: Progress, told: Index, now: number): voi
   resumeSnapshot(progress, told, now);
 }
 
-/** Segments under way count as lost: sending continues from the peer's last known commit index. */
+/** Chunks under way count as lost: sending continues from the peer's last known commit index. */
 function resumeSnapshot(progress: Progress, told: Index, now: number): void {
   progress.nextIndex = toIndex(told + 1);
   progress.inflight = [];
@@ -27,8 +27,8 @@ export function pauseSnapshot(progress: Progress): void {
 }
 
 /**
- * The peer reports its commit index, `told`. `isGap`: it refused a segment because an earlier one is missing. The peer reports
- * the gap for every later segment, but the segments are sent again only once: otherwise they would multiply. Segments also
+ * The peer reports its commit index, `told`. `isGap`: it refused a chunk because an earlier one is missing. The peer reports
+ * the gap for every later chunk, but the chunks are sent again only once: otherwise they would multiply. Chunks also
  * count as lost after `patienceMs` without progress. If `told` is lower than before, the peer has restarted or the answer is
  * late. Waiting for `patienceMs` shows which is true.
  */
@@ -54,10 +54,10 @@ export function toldOfSnapshot(
 }
 
 /**
- * Sends the next segment, if `inflightMax` allows. A segment is made of the current rows, and ends at its last row. If no rows
- * are left, an empty segment covers the rest of the snapshot.
+ * Sends the next chunk, if `inflightMax` allows. A chunk is made of the current rows, and ends at its last row. If no rows
+ * are left, an empty chunk covers the rest of the snapshot.
  */
-export function sendSegment(state: State, to: NodeId, progress: Progress, countMax: number): void {
+export function sendChunk(state: State, to: NodeId, progress: Progress, countMax: number): void {
   const { snapshot, options, log, effects } = state;
   const { nextIndex, inflight } = progress;
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
@@ -65,19 +65,19 @@ export function sendSegment(state: State, to: NodeId, progress: Progress, countM
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
   // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later mark.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
-  const segment = {
+  const chunk = {
     type: "InstallSnapshot",
     ...{ from: state.id, to, term: state.currentTerm },
     configurationIndex: state.configurationIndex,
     ...{ prevIndex: toIndex(nextIndex - 1), lastIndex, lastTerm, snapshotIndex, entries },
   } as const;
-  effects.messages.push({ ...segment, checksum: segmentChecksum(segment) });
+  effects.messages.push({ ...chunk, checksum: chunkChecksum(chunk) });
   progress.nextIndex = toIndex(lastIndex + 1);
   inflight.push(lastIndex);
 }
 
 /**
- * Handles a segment from the leader of the current term (paper §7). It is installed only if it continues this node's
+ * Handles a chunk from the leader of the current term (paper §7). It is installed only if it continues this node's
  * committed entries. The leader has the same committed entries, so they need not be compared.
  */
 export function onInstallSnapshot(state: State, message: InstallSnapshot): void {
@@ -91,7 +91,7 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
 }
 
 /**
- * The whole segment is committed. A log that has the segment's last entry has the earlier entries too, and stays as it is. Any
+ * The whole chunk is committed. A log that has the chunk's last entry has the earlier entries too, and stays as it is. Any
  * other log is replaced from the commit index on, in one write.
  */
 function install(state: State, message: InstallSnapshot): void {

@@ -93,7 +93,7 @@ export interface Options {
    * its last two pieces of work were at most this far apart.
    */
   readonly sleepAfterMs: number;
-  /** The most unanswered messages to one peer. Only segments and AppendEntries with entries count. */
+  /** The most unanswered messages to one peer. Only snapshot chunks and AppendEntries with entries count. */
   readonly inflightMax: number;
   /** The most bytes of entries in one message. One entry always fits. */
   readonly appendBytesMax: number;

@@ -56,8 +56,8 @@ export function removeDeadRows(
 }
 
 /**
- * The segments of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
- * early segment has rows of an incarnation that later segments do not mention.
+ * The chunks of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
+ * early chunk has rows of an incarnation that later chunks do not mention.
  */
 function removeStrays(rows: CompactedRows, rowsMax: number): number {
   let removed = 0;

@@ -21,7 +21,7 @@ export interface Status {
   readonly configurationIndex: Index;
   /** Only a leader has peers to report. */
   readonly peers: readonly PeerStatus[];
-  /** Damaged segments of snapshots count too. */
+  /** Damaged snapshot chunks count too. */
   readonly corruptEntries: number;
   readonly load: LoadStatus;
   /** Whether this node, while it leads, hands over to the member where most appends enter. */
@@ -130,7 +130,7 @@ export interface MemberMeasures {
   readonly leaderChanges: number;
   readonly leaderlessMs: number;
   readonly lostCalls: Counts;
-  readonly snapshotSegments: number;
+  readonly snapshotChunks: number;
   readonly brokenInvariants: number;
   readonly storageDeadBytes: number;
   readonly storageLimitBytes: number;

@@ -72,9 +72,9 @@ test.each([true, false])(
   },
 );
 
-describe("a snapshot whose segments arrive out of order", () => {
+describe("a snapshot whose chunks arrive out of order", () => {
   const patienceMs = 100;
-  /** A peer that has all up to entry 4, and to which segments up to entry 8 are under way. */
+  /** A peer that has all up to entry 4, and to which chunks up to entry 8 are under way. */
   const sending = (): Progress => {
     const peer = createProgress(toIndex(1), 0);
     beginSnapshot(peer, toIndex(4), 0);

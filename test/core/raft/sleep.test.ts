@@ -414,7 +414,7 @@ describe("late and repeated messages", () => {
 
   test("a node that a late heartbeat put to sleep wakes for rows that it lacks, and not for others", () => {
     const mark = { term: 3, leader: 3, index: toIndex(35), round: 15 };
-    const segment = (lastIndex: number): Message => ({
+    const chunk = (lastIndex: number): Message => ({
       ...{
         type: "InstallSnapshot",
         from: 3,
@@ -425,7 +425,7 @@ describe("late and repeated messages", () => {
       ...{ prevIndex: toIndex(34), lastIndex: toIndex(lastIndex), lastTerm: 3, snapshotIndex: toIndex(36) },
       ...{ entries: [], checksum: 0 },
     });
-    expect([35, 36].map((lastIndex) => disturbs(mark, segment(lastIndex)))).toEqual([false, true]);
+    expect([35, 36].map((lastIndex) => disturbs(mark, chunk(lastIndex)))).toEqual([false, true]);
   });
 
   test("an old heartbeat puts no node to sleep that holds more by now", () => {

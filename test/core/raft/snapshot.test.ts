@@ -26,7 +26,7 @@ function behind(options: Partial<Cluster["options"]> = {}): {
   return { cluster, leader, peer: cluster.node(2) };
 }
 
-/** As `behind`, with the first segments in flight. */
+/** As `behind`, with the first chunks in flight. */
 function sending(options: Partial<Cluster["options"]> = {}): ReturnType<typeof behind> {
   const all = behind(options);
   all.cluster.clock.now += all.cluster.options.heartbeatMs;
@@ -49,10 +49,10 @@ function follower(terms: readonly number[], commitIndex: number): TestNode {
   return node;
 }
 
-const segment = (prevIndex: number, terms: readonly number[], snapshotIndex?: number) =>
+const chunk = (prevIndex: number, terms: readonly number[], snapshotIndex?: number) =>
   between(1, 2)
     .in(3)
-    .segment({
+    .chunk({
       prevIndex,
       lastIndex: prevIndex + terms.length,
       lastTerm: terms.at(-1) ?? 0,
@@ -72,7 +72,7 @@ describe("a follower that lacks compacted entries", () => {
     expect(peer.log.at(-1)).toEqual(leader.log.at(-1));
   });
 
-  test("gets them in bounded segments, several in flight but no more than the window", () => {
+  test("gets them in bounded chunks, several in flight but no more than the window", () => {
     const { cluster, leader } = sending({ appendBytesMax: 6, inflightMax: 3 });
     for (let round = 0; round < 6; round++) leader.wake();
     const sent = cluster.inFlight("InstallSnapshot", { to: 2 });
@@ -87,7 +87,7 @@ describe("a follower that lacks compacted entries", () => {
     expect(indexesOf(cluster.node(2))).toEqual(live);
   });
 
-  test("is told of no commit between segments, although readers wait there", () => {
+  test("is told of no commit between chunks, although readers wait there", () => {
     const { cluster, leader } = sending({ appendBytesMax: 6, inflightMax: 3 });
     leader.readFor(2, leader.state.currentTerm);
     cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
@@ -135,11 +135,11 @@ describe("a follower that lacks compacted entries", () => {
 });
 
 describe("an older snapshot never rewinds", () => {
-  test("a segment that ends before the commit index changes nothing, and is acknowledged", () => {
+  test("a chunk that ends before the commit index changes nothing, and is acknowledged", () => {
     const node = follower([1, 1, 1, 2, 2], 4);
     const { log } = node;
     const writes = [...node.writes];
-    node.step(segment(0, [1, 1]), segment(0, [1, 1, 1, 2]));
+    node.step(chunk(0, [1, 1]), chunk(0, [1, 1, 1, 2]));
     expect(node.state).toMatchObject({
       lastIndex: 5,
       commitIndex: 4,
@@ -148,7 +148,7 @@ describe("an older snapshot never rewinds", () => {
     expect([node.log, node.writes]).toEqual([log, writes]);
   });
 
-  test("nor does a repeated or late segment", () => {
+  test("nor does a repeated or late chunk", () => {
     const { cluster, peer } = sending({ appendBytesMax: 6 });
     const [first] = cluster.inFlight("InstallSnapshot");
     cluster.run();
@@ -159,9 +159,9 @@ describe("an older snapshot never rewinds", () => {
     expect(peer.state.commitIndex).toBe(10);
   });
 
-  test("a segment of an older term is refused, and its sender learns the newer term", () => {
+  test("a chunk of an older term is refused, and its sender learns the newer term", () => {
     const cluster = new Cluster({ size: 3, currentTerms: { 2: 4 } });
-    cluster.node(2).step(segment(0, [1, 1]));
+    cluster.node(2).step(chunk(0, [1, 1]));
     expect(cluster.node(2).log).toEqual([]);
     expect(cluster.inFlight("AppendEntriesRejected", { to: 1 })).toMatchObject([{ term: 4, round: 0 }]);
   });
@@ -170,7 +170,7 @@ describe("an older snapshot never rewinds", () => {
 describe("a conflicting suffix is dropped, a matching one kept", () => {
   test("conflicting: dropped from the commit index on, by the write that replaces it", () => {
     const node = follower([1, 1, 2, 2, 2], 2);
-    node.step(segment(2, [1, 3]));
+    node.step(chunk(2, [1, 3]));
     expect(node.terms).toEqual([1, 1, 1, 3]);
     expect(node.writes.at(-1)).toMatchObject({
       truncateFrom: 3,
@@ -181,11 +181,11 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
 
   test("a shorter log is replaced in the same way: its rows that the snapshot lacks are removed", () => {
     const node = follower([1, 1, 1], 1);
-    const { prevIndex, lastTerm, snapshotIndex, entries } = segment(1, [1, 1, 3]);
+    const { prevIndex, lastTerm, snapshotIndex, entries } = chunk(1, [1, 1, 3]);
     node.step(
       between(1, 2)
         .in(3)
-        .segment({ prevIndex, lastIndex: 4, lastTerm, snapshotIndex, entries: entries.slice(1) }),
+        .chunk({ prevIndex, lastIndex: 4, lastTerm, snapshotIndex, entries: entries.slice(1) }),
     );
     expect(indexesOf(node)).toEqual([1, 3, 4]);
   });
@@ -194,7 +194,7 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
     const node = follower([1, 1, 2, 2, 3], 2);
     const { log } = node;
     const writes = [...node.writes];
-    node.step(segment(2, [2, 2], 4));
+    node.step(chunk(2, [2, 2], 4));
     expect([node.log, node.writes]).toEqual([log, writes]);
     expect(node.state).toMatchObject({
       lastIndex: 5,
@@ -203,7 +203,7 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
     });
   });
 
-  test("a kept entry after the segment is not acknowledged as part of it", () => {
+  test("a kept entry after the chunk is not acknowledged as part of it", () => {
     const { cluster } = sending();
     cluster.run();
     const told = cluster.sent.flatMap((sent) =>
@@ -213,17 +213,17 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
   });
 });
 
-describe("a segment that begins after the commit index is refused", () => {
+describe("a chunk that begins after the commit index is refused", () => {
   test("with the follower's commit index, and nothing changes", () => {
     const cluster = new Cluster({ size: 3, currentTerms: { 2: 3 } });
-    cluster.node(2).step(segment(2, [1, 1]));
+    cluster.node(2).step(chunk(2, [1, 1]));
     expect(cluster.node(2).state).toMatchObject({ lastIndex: 0, commitIndex: 0 });
     expect(cluster.inFlight("InstallSnapshotResponse")).toMatchObject([{ prevIndex: 2, commitIndex: 0 }]);
   });
 
   test("an uncommitted entry there does not help", () => {
     const node = follower([1, 1, 1, 1], 2);
-    node.step(segment(3, [1, 3]));
+    node.step(chunk(3, [1, 3]));
     expect(node.state).toMatchObject({ lastIndex: 4, commitIndex: 2 });
   });
 
@@ -243,7 +243,7 @@ describe("a segment that begins after the commit index is refused", () => {
 });
 
 describe("loss and crashes during a snapshot", () => {
-  test("a lost segment is sent again if a follower makes no progress", () => {
+  test("a lost chunk is sent again if a follower makes no progress", () => {
     const { cluster, peer } = sending();
     cluster.loseAll();
     cluster.heartbeat();
@@ -253,7 +253,7 @@ describe("loss and crashes during a snapshot", () => {
     expect(indexesOf(peer)).toEqual(live);
   });
 
-  test("a follower that can't be reached gets no segments until it answers a heartbeat", () => {
+  test("a follower that can't be reached gets no chunks until it answers a heartbeat", () => {
     const { cluster, leader, peer } = sending();
     cluster.loseAll();
     leader.unreachable(2);
@@ -278,7 +278,7 @@ describe("loss and crashes during a snapshot", () => {
     expect(Math.min(...again)).toBe(2);
   });
 
-  test("a crash before a segment is durable leaves the log as it was, and sends nothing", () => {
+  test("a crash before a chunk is durable leaves the log as it was, and sends nothing", () => {
     const { cluster, peer } = sending();
     peer.holdWrites = true;
     cluster.run();
@@ -291,8 +291,8 @@ describe("loss and crashes during a snapshot", () => {
     });
   });
 
-  test("a damaged segment is dropped and counted", () => {
-    const sound = segment(0, [1, 1]);
+  test("a damaged chunk is dropped and counted", () => {
+    const sound = chunk(0, [1, 1]);
     const [row] = sound.entries;
     const damaged = [
       { ...sound, checksum: sound.checksum + 1 },
@@ -322,9 +322,9 @@ describe("loss and crashes during a snapshot", () => {
     ],
     ["an end of a future term", { prevIndex: 0, lastIndex: 2, lastTerm: 9, entries: [] }],
     ["no end", { prevIndex: 2, lastIndex: 2, lastTerm: 1, entries: [] }],
-  ])("a segment can't have %s", (_, fields) => {
+  ])("a chunk can't have %s", (_, fields) => {
     const node = new Cluster({ size: 3, currentTerms: { 2: 3 } }).node(2);
-    node.step(between(1, 2).in(3).segment(fields));
+    node.step(between(1, 2).in(3).chunk(fields));
     expect([node.log, node.raft.corruptEntries]).toEqual([[], 1]);
   });
 });
@@ -388,21 +388,21 @@ describe("a node with half of a snapshot", () => {
   });
 });
 
-describe("the configuration in force after a segment", () => {
+describe("the configuration in force after a chunk", () => {
   const configuration = initialConfiguration(["weur", "weur", "weur", "weur"]);
   const entryAt = (index: number) =>
     createEntry(toIndex(index), 1, "configuration", encodeConfiguration(configuration));
 
-  test("is the newest one in the segment", () => {
+  test("is the newest one in the chunk", () => {
     const node = follower([1, 1], 1);
     const entries = [entryAt(3)];
-    node.step(between(1, 2).in(3).segment({ prevIndex: 1, lastIndex: 4, lastTerm: 2, entries }));
+    node.step(between(1, 2).in(3).chunk({ prevIndex: 1, lastIndex: 4, lastTerm: 2, entries }));
     expect(node.state).toMatchObject({ configurationIndex: 3, configuration: { voters: [1, 2, 3, 4] } });
     node.restart();
     expect(node.state.configurationIndex).toBe(3);
   });
 
-  test("is an older one, if the segment replaced a newer one that was never committed", () => {
+  test("is an older one, if the chunk replaced a newer one that was never committed", () => {
     const node = follower([1], 1);
     node.step(
       between(1, 2)
@@ -410,7 +410,7 @@ describe("the configuration in force after a segment", () => {
         .append({ prevIndex: 1, prevTerm: 1, entries: [entryAt(2)] }),
     );
     expect(node.state.configurationIndex).toBe(2);
-    node.step(segment(1, [2, 2]));
+    node.step(chunk(1, [2, 2]));
     expect(node.state).toMatchObject({ configurationIndex: 0, configuration: { voters: [1, 2, 3] } });
   });
 });
@@ -442,7 +442,7 @@ describe("compaction", () => {
     expect(leader.progressOf(2).mode).toBe("snapshot");
   });
 
-  test("goes on while a snapshot is sent: the next segments are of the newer one", () => {
+  test("goes on while a snapshot is sent: the next chunks are of the newer one", () => {
     const { cluster, leader, peer } = sending({ appendBytesMax: 6 });
     leader.compact(10, 3, 8);
     cluster.run();

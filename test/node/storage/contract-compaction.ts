@@ -241,7 +241,7 @@ export function compactionContract(withStorage: WithStorage): void {
   );
 
   it.each([100, 1])(
-    "incarnations that later parts of a snapshot omit are removed, %i rows at a time",
+    "incarnations that later chunks of a snapshot omit are removed, %i rows at a time",
     (rowsMax) =>
       withStorage((storage) => {
         const value = Uint8Array.of(1);

@@ -22,7 +22,7 @@ function reducedForms({ index, term, kind, data }: Entry): readonly Entry[] {
   return [plain, emptied].map((form) => createEntry(index, term, kind, encodeLogEntry(form)));
 }
 
-/** Judges snapshots by the committed entries: the segments that are sent, and what a node installs. */
+/** Judges snapshots by the committed entries: the chunks that are sent, and what a node installs. */
 export class SnapshotRegister {
   readonly #entries: EntryRegister;
   readonly #commits: CommitRegister;
@@ -43,9 +43,9 @@ export class SnapshotRegister {
     this.#marks = marks;
   }
 
-  /** Every row is the committed entry of its index, and so is the end; the segment is bounded. */
-  left(segment: InstallSnapshot): void {
-    const { from, prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = segment;
+  /** Every row is the committed entry of its index, and so is the end; the chunk is bounded. */
+  left(chunk: InstallSnapshot): void {
+    const { from, prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = chunk;
     const { last, terms } = this.#commits;
     const isInOrder = prevIndex < lastIndex && lastIndex <= snapshotIndex && snapshotIndex <= last;
     require(isInOrder && lastTerm === terms[lastIndex], "snapshot of what is committed", () =>
@@ -59,11 +59,11 @@ export class SnapshotRegister {
     }
     const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
     require(entries.length < 2 || bytes <= this.#options.appendBytesMax, "bounded messages", () =>
-      `node ${from} sends a segment of ${bytes} bytes`);
-    this.#checkStates(segment);
+      `node ${from} sends a chunk of ${bytes} bytes`);
+    this.#checkStates(chunk);
   }
 
-  /** A segment leaves out a log's state only if an entry up to `snapshotIndex` has replaced it. Otherwise the receiver drops that log. */
+  /** A chunk leaves out a log's state only if an entry up to `snapshotIndex` has replaced it. Otherwise the receiver drops that log. */
   #checkStates({ from, prevIndex, lastIndex, snapshotIndex, entries }: InstallSnapshot): void {
     const sent = new Set<number>(entries.map(({ index }) => index));
     const missing = new Map<string, number>();
@@ -80,7 +80,7 @@ export class SnapshotRegister {
       `node ${from} leaves out ${[...missing.values()]}, and says that it is whole at ${snapshotIndex}`);
   }
 
-  /** A node is about to compact its log, or to install a segment. */
+  /** A node is about to compact its log, or to install a chunk. */
   writing(
     id: NodeId,
     image: Image,

@@ -27,7 +27,7 @@ export const logMutants: readonly Mutant[] = [
     fault: "if (before >= 0) return change(",
   },
   {
-    name: "a segment says that the snapshot is whole at its own end",
+    name: "a chunk says that the snapshot is whole at its own end",
     suits: hasSnapshots,
     file: "src/core/raft/snapshot.ts",
     original: "Math.max(snapshot.index, snapshot.readableIndex)",

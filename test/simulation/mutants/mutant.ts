@@ -21,7 +21,7 @@ export const isLively = ({ network, options, clients }: Plan): boolean =>
 
 export const hasForks = (plan: Plan): boolean => isLively(plan) && plan.clients.forkers > 1;
 
-/** Whether nodes get snapshots, in many segments. */
+/** Whether nodes get snapshots, in many chunks. */
 export const hasSnapshots = (plan: Plan): boolean =>
   isLively(plan) && plan.nodes > 1 && plan.options.tailEntries <= 10 && plan.options.appendBytesMax <= 300;
 

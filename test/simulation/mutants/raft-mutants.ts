@@ -152,7 +152,7 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (prevIndex <= state.commitIndex) install",
   },
   {
-    name: "a segment past what is committed is taken",
+    name: "a chunk past what is committed is taken",
     file: "src/core/raft/snapshot.ts",
     original: "if (prevIndex <= state.commitIndex && lastIndex > state.commitIndex) install",
     fault: "if (lastIndex > state.commitIndex) install",

@@ -72,7 +72,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("leader_changes", "New leaders that it has heard of", (node) => node.leaderChanges),
   counter("leaderless_seconds", "Seconds in which it knew no leader", (node) => seconds(node.leaderlessMs)),
   counter("peer_call_failures", "Calls without an answer, by peer,", (node) => by("peer", node.lostCalls)),
-  counter("snapshot_segments", "Parts of snapshots sent to peers", (node) => node.snapshotSegments),
+  counter("snapshot_chunks", "Snapshot chunks sent to peers", (node) => node.snapshotChunks),
   counter("corrupt_entries", "Entries that arrived damaged", ({ member }) => member.corrupt_entries),
 
   // Cost.

@@ -3,6 +3,7 @@ import {
   type AppendEntries,
   type AppendEntriesAccepted,
   type AppendEntriesRejected,
+  chunkChecksum,
   type InstallSnapshot,
   type InstallSnapshotResponse,
   type Message,
@@ -10,7 +11,6 @@ import {
   type PreVoteResponse,
   type RequestVote,
   type RequestVoteResponse,
-  segmentChecksum,
 } from "../../../../src/core/raft/messages.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../../src/core/raft/types.ts";
 
@@ -101,8 +101,8 @@ function craft(head: Envelope) {
       prevIndex: toIndex(prevIndex),
       commitIndex: toIndex(commitIndex),
     }),
-    segment: ({ prevIndex, lastIndex, lastTerm, snapshotIndex, entries }: SegmentFields): InstallSnapshot => {
-      const segment = {
+    chunk: ({ prevIndex, lastIndex, lastTerm, snapshotIndex, entries }: ChunkFields): InstallSnapshot => {
+      const chunk = {
         type: "InstallSnapshot",
         ...head,
         configurationIndex: toIndex(0),
@@ -112,12 +112,12 @@ function craft(head: Envelope) {
         snapshotIndex: toIndex(snapshotIndex ?? lastIndex),
         entries,
       } as const;
-      return { ...segment, checksum: segmentChecksum(segment) };
+      return { ...chunk, checksum: chunkChecksum(chunk) };
     },
   };
 }
 
-interface SegmentFields {
+interface ChunkFields {
   readonly prevIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: Term;
