@@ -182,8 +182,8 @@ tests:
     input_series:
       - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="0",into="2",step="copying"}', values: "0+60x30" }
       - { series: 'timberline_shard_split_step_seconds{cluster="main",shard="4",into="6",step="bootstrapping"}', values: "0+60x30" }
-      - { series: 'timberline_shard_overloaded{cluster="main",shard="c",mark="load",reason="uneven"}', values: "1x30" }
-      - { series: 'timberline_shard_overloaded{cluster="eu",shard="0",mark="storage",reason="shards-max"}', values: "1x30" }
+      - { series: 'timberline_shard_overloaded{cluster="main",shard="c",threshold="load",reason="uneven"}', values: "1x30" }
+      - { series: 'timberline_shard_overloaded{cluster="eu",shard="0",threshold="storage",reason="shards-max"}', values: "1x30" }
     alert_rule_test:
       - { eval_time: 4m, alertname: TimberlineSplitIsStuck }
       - eval_time: 20m
@@ -197,13 +197,13 @@ tests:
       - eval_time: 20m
         alertname: TimberlineCannotSplit
         exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, shard: c, mark: load, reason: uneven }
+          - exp_labels: { severity: warning, cluster: main, shard: c, threshold: load, reason: uneven }
             exp_annotations:
-              summary: Shard c of main is over its mark of load and does not split, so spread what its largest or busiest log gets over more logs.
+              summary: Shard c of main is over its load threshold and does not split, so spread what its largest or busiest log gets over more logs.
               runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
-          - exp_labels: { severity: warning, cluster: eu, shard: 0, mark: storage, reason: shards-max }
+          - exp_labels: { severity: warning, cluster: eu, shard: 0, threshold: storage, reason: shards-max }
             exp_annotations:
-              summary: Shard 0 of eu is over its mark of storage and does not split, so put new logs into the cluster of another Worker.
+              summary: Shard 0 of eu is over its storage threshold and does not split, so put new logs into the cluster of another Worker.
               runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
 
   - name: a member is replaced

@@ -92,7 +92,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its mark of {{ $labels.mark }} and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
+          summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its {{ $labels.threshold }} threshold and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
           runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
 
       - alert: TimberlineSubscriptionFails

@@ -4,7 +4,7 @@ import { operations } from "./operations.ts";
 import { clientProblems, subscriptionProblems } from "./other-problems.ts";
 import { problems } from "./problems.ts";
 
-/** What the pages of the docs take from the code, by the names in their marks. */
+/** What the pages of the docs take from the code, by the names in their markers. */
 const parts: Readonly<Record<string, () => string>> = {
   "client-problems": clientProblems,
   commands: () => ofCommandLine("commands"),
@@ -25,7 +25,7 @@ function ofCommandLine(part: "commands" | "options"): string {
   return execFileSync("node", ["scripts/reference/cli/commands.ts", part], { encoding: "utf8" }).trim();
 }
 
-/** A part between its marks, which are comments. */
+/** A part between its markers, which are comments. */
 const marked = /^(<!-- from the code: ([\w-]+).*-->\n)[\s\S]*?^(<!-- end -->)$/gm;
 
 /** A page with its parts as the code has them now. */

@@ -113,14 +113,14 @@ export class Server {
    */
   #awaitDisk(raft: Raft): void {
     const { written } = this.disk;
-    const mark = raft.mark();
+    const position = raft.writePosition();
     this.#syncs += 1;
     this.#plan(raft, DISK_MS, () => {
       this.disk.durable = written;
       this.#plan(raft, 0, () => {
         this.#syncs -= 1;
         if (this.#syncs === 0) this.#release();
-        this.#input(() => raft.durable(mark, this.clock.now()));
+        this.#input(() => raft.durable(position, this.clock.now()));
       });
     });
   }

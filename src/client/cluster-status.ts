@@ -20,7 +20,7 @@ export interface ClusterStatus {
   readonly storageLost?: true | undefined;
   /** Only while a split is under way. */
   readonly split?: ShardSplit | undefined;
-  /** Only if the shard has been over a mark for minutes, and does not split by itself. */
+  /** Only if the shard has been over a threshold for minutes, and does not split by itself. */
   readonly overload?: ShardOverload | undefined;
   /** The limit that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
@@ -95,7 +95,7 @@ export interface UnhealthySubscription {
 /** Why a shard does not split by itself, although it needs relief. */
 export interface ShardOverload {
   /** `load`: more than 300 writes a second. `storage`: half of it is used. */
-  readonly mark: "load" | "storage";
+  readonly threshold: "load" | "storage";
   /** `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard can be. */
   readonly reason: "uneven" | "shards-max";
 }

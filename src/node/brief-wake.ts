@@ -21,12 +21,12 @@ export class BriefWake {
     this.#host = host;
     this.#ms = ms;
     this.#over = over;
-    this.#wasAsleep = raft.state.sleepMark !== null;
+    this.#wasAsleep = raft.state.sleepState !== null;
   }
 
   /** Whether the node needs no alarm yet. Call it after each cycle. */
   review(): boolean {
-    const isAsleep = this.#raft.state.sleepMark !== null;
+    const isAsleep = this.#raft.state.sleepState !== null;
     if (isAsleep) this.#end();
     else if (this.#wasAsleep) this.#begin();
     this.#wasAsleep = isAsleep;

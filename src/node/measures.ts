@@ -1,7 +1,7 @@
 import type { Batch, Command } from "../core/log/types.ts";
 import { membersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
-import { type Persist, voidsMark } from "../core/raft/ready.ts";
+import { type Persist, voidsSleepState } from "../core/raft/ready.ts";
 import type { State } from "../core/raft/state.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { lowered } from "../core/soft-invariant.ts";
@@ -72,11 +72,11 @@ export class NodeCounters implements Counters {
     increment(this.#counts.lostCalls, peer);
   }
 
-  /** Counts the rows of a write. Hard state, the sleep mark and the snapshot's mark share one row. */
+  /** Counts the rows of a write. Hard state, the sleep state and the snapshot metadata share one row. */
   wrote(persist: Persist): void {
     const { hardState, sleep, snapshot, append } = persist;
-    const isMarkWritten = sleep !== null && !voidsMark(persist);
-    const isNodeWritten = hardState !== null || isMarkWritten || snapshot !== null;
+    const isSleepWritten = sleep !== null && !voidsSleepState(persist);
+    const isNodeWritten = hardState !== null || isSleepWritten || snapshot !== null;
     this.rows += append.length + (snapshot?.rows.length ?? 0) + (isNodeWritten ? 1 : 0);
   }
 

@@ -106,13 +106,13 @@ export class Member {
     this.#storage = storage;
     this.#load = new Load(options);
     this.#clock = new Clock(() => host.now());
-    const { hardState, sleepMark, lastIndex, lastTerm, snapshot } = boot;
+    const { hardState, sleepState, lastIndex, lastTerm, snapshot } = boot;
     const { id, region, configuration, configurationIndex } = boot.identity;
     const ranked = { ...options, ...rankIn(options.leaderRegions, region) };
     const random = (): number => host.random();
     this.#log = new RecentEntries(storage);
     const base = { configuration, index: configurationIndex };
-    const stored = { hardState, sleepMark, lastIndex, lastTerm, snapshot };
+    const stored = { hardState, sleepState, lastIndex, lastTerm, snapshot };
     const { trace } = host;
     const init = { id, options: ranked, base, log: this.#log, random, trace, ...stored };
     this.raft = new Raft(init, this.#clock.now());
@@ -192,7 +192,7 @@ export class Member {
         .busiest(tenantsMax)
         .map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
       storageDeadBytes: this.#storage.deadBytes(state.commitIndex),
-      storageLimitBytes: this.#storageLimit.mark,
+      storageLimitBytes: this.#storageLimit.highWaterMark,
       storageIsFull: this.#storageLimit.isFull,
       storageIsExhausted: this.#storageLimit.isExhausted,
       brokenInvariants: softInvariants.broken,
@@ -405,7 +405,7 @@ export class Member {
   }
 
   #run(inputs: readonly Input[]): void {
-    const { sleepMark } = this.raft.state;
+    const { sleepState } = this.raft.state;
     if (this.#storageLimit.isExhausted) this.#storageLimit.review(this.now());
     for (const input of inputs) input();
     serveJoining(this.#parts);
@@ -421,7 +421,7 @@ export class Member {
     this.#isKeptAwake = maySleep && (this.#notifier.isBusy || this.#isAtWork() || !this.#compaction.isDone);
     this.raft.replicate(this.now(), maySleep && !this.#isKeptAwake);
     this.#take(null);
-    this.#compact(sleepMark !== null && sleepMark === this.raft.state.sleepMark);
+    this.#compact(sleepState !== null && sleepState === this.raft.state.sleepState);
     // A leader sends its peers the same entries at the same time, unless one lags. So committed entries count as sent.
     const { role, commitIndex, lastIndex } = this.raft.state;
     this.#log.shrink(role.name === "leader" ? commitIndex : lastIndex);
@@ -482,8 +482,8 @@ export class Member {
 
   /** Adds the notes to the write of a leader that falls asleep, because the leader may lose its memory before it wakes. */
   #withNotes(persist: Persist): Write {
-    const { role, sleepMark } = this.raft.state;
-    if (role.name !== "leader" || sleepMark === null || persist.sleep === null) return persist;
+    const { role, sleepState } = this.raft.state;
+    if (role.name !== "leader" || sleepState === null || persist.sleep === null) return persist;
     const parts = [
       this.#sweeper,
       ...this.#archiving,
@@ -502,12 +502,12 @@ export class Member {
   #awaitDisk(): void {
     const { role } = this.raft.state;
     if (role.name !== "candidate" && role.name !== "leader" && !this.raft.awaitsOwnCopy) return;
-    const mark = this.raft.mark();
+    const position = this.raft.writePosition();
     this.#syncs += 1;
     this.#host.sync(() => {
       this.#syncs = lowered(this.#syncs, 1, "the writes under way");
       this.#inputs.unshift(() => {
-        this.raft.durable(mark, this.now());
+        this.raft.durable(position, this.now());
         this.#take(null);
       });
       this.#drain();

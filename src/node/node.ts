@@ -298,7 +298,7 @@ function statusOf(boot: Boot, member: Member | null, clock: number): Status {
     lastTerm,
     snapshotIndex: snapshot.index,
     corruptEntries: member?.raft.corruptEntries ?? 0,
-    asleep: state !== undefined && state.sleepMark !== null,
+    asleep: state !== undefined && state.sleepState !== null,
     counters: { alarms, calls, rows },
   };
   const overload = member?.growth.overload ?? null;

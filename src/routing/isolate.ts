@@ -11,7 +11,7 @@ import {
 } from "../protocol/transport/calls.ts";
 import { noticing } from "../protocol/transport/time.ts";
 import { type Api, createApi } from "./context.ts";
-import { assertSameJurisdiction, markJurisdiction, type NodesEnv, nodesOf } from "./jurisdiction.ts";
+import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
 import type { Call, Nodes, World } from "./world.ts";
 
 /**
@@ -32,7 +32,7 @@ export function objectNodes(env: NodesEnv): Nodes {
       return status;
     },
     async prepare(address, identity) {
-      await markJurisdiction(env, address);
+      await pinJurisdiction(env, address);
       return prepareNode(namespace, address, identity);
     },
     start: (address) => startNode(namespace, address),

@@ -52,46 +52,46 @@ function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamesp
   }
 }
 
-/** The nodes of the first shard outside of all jurisdictions that keep the mark. Each has it, in case another loses its storage. */
-const markers = [1, 2, 3];
+/** The nodes of the first shard outside of all jurisdictions that keep the pin. Each has it, in case another loses its storage. */
+const pinHolders = [1, 2, 3];
 
 /**
  * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
  * would take the cluster for a new one: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
  */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
-  if (firstSlotOf(empty.shard) === 0 && markers.includes(empty.id)) await ask(env, empty, false);
+  if (firstSlotOf(empty.shard) === 0 && pinHolders.includes(empty.id)) await ask(env, empty, false);
 }
 
 /**
  * Fixes the jurisdiction, if this node is the first of its cluster. Without a jurisdiction, the node's own identity does that. Throws
  * as `assertSameJurisdiction`.
  */
-export async function markJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
+export async function pinJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
   if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
   // The bootstrap record of a cluster without a jurisdiction shows that it exists, even if its first nodes are empty.
   await ask(env, { ...node, id: 0 }, false);
-  // All are asked before one is marked: an empty object may be a lost member of a cluster that runs.
-  for (const marks of [false, true]) for (const id of markers) await ask(env, { ...node, id }, marks);
+  // All are asked before one is pinned: an empty object may be a lost member of a cluster that runs.
+  for (const pins of [false, true]) for (const id of pinHolders) await ask(env, { ...node, id }, pins);
 }
 
-/** Erases the marks of a purged cluster. Throws `TransportError`. */
+/** Erases the pins of a purged cluster. Throws `TransportError`. */
 export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): Promise<void> {
   if (inForce(env) !== "")
-    await Promise.all(markers.map((id) => eraseNode(env.NODES, { shard: cluster, id, region: "" })));
+    await Promise.all(pinHolders.map((id) => eraseNode(env.NODES, { shard: cluster, id, region: "" })));
 }
 
 /** The jurisdiction that the objects really are in; empty: none. */
 const inForce = (env: NodesEnv): string => (nodesOf(env) === env.NODES ? "" : (env.JURISDICTION ?? ""));
 
-async function ask(env: NodesEnv, marker: NodeAddress, marks: boolean): Promise<void> {
+async function ask(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<void> {
   const own = inForce(env);
-  const found = await jurisdictionAt(env.NODES, marker, marks ? own : null);
+  const found = await jurisdictionAt(env.NODES, holder, pins ? own : null);
   if (found === null || found === own) return;
   const detail =
     found === ""
-      ? `The cluster ${marker.shard} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
-      : `The cluster ${marker.shard} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
+      ? `The cluster ${holder.shard} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
+      : `The cluster ${holder.shard} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
   throw new Problem(
     "misconfigured",
     `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,

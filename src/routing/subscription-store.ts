@@ -46,10 +46,11 @@ export class Store {
    * never removed: a late removal could silence a shard for a new subscription. Throws the problems of `Router`.
    */
   async markShards(): Promise<void> {
-    const mark = (shard: number) => this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, shard);
+    const create = (shard: number) =>
+      this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, shard);
     await inEach(
       () => this.#backing.shards,
-      async (shard) => (shard === 0 && this.#hasLog ? null : mark(shard)),
+      async (shard) => (shard === 0 && this.#hasLog ? null : create(shard)),
     );
     this.#hasLog = true;
   }

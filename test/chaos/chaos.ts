@@ -81,7 +81,7 @@ await runProgram(USAGE, async () => {
   })) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);
-    summary.add({ seed: run.seed, events: batches, finding, marks: run.marks });
+    summary.add({ seed: run.seed, events: batches, finding, coverage: run.coverage });
     if (finding !== null) console.log(finding);
     if (finding !== null && values.first) break;
   }

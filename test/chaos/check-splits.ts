@@ -51,7 +51,7 @@ const watchedCount = 12;
 /** Of the 20 writers, this many write to the watched logs. */
 const watchedWriters = 5;
 const writerForms: readonly WriterForm[] = ["session", "http", "stream", "session", "http"];
-/** The longest pause of a client, ms. Together the clients stay below the mark of load, until `underLoad` adds to them. */
+/** The longest pause of a client, ms. Together the clients stay below the load threshold, until `underLoad` adds to them. */
 const thinkMsMax = 4_000;
 /** A split counts from at least this long before the status shows it, until this long after that, ms. */
 const aroundMs = 1_000;

@@ -34,7 +34,7 @@ export interface Run {
   readonly history: History | null;
   /** What happened, as readable lines. */
   readonly lines: readonly string[];
-  readonly marks: ReadonlyMap<string, number>;
+  readonly coverage: ReadonlyMap<string, number>;
   /** How long after each fault the cluster served again, ms. */
   readonly recoveriesMs: readonly number[];
 }
@@ -64,7 +64,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     findings,
     history,
     lines: scene.trace.lines ?? [],
-    marks: scene.marks.counts,
+    coverage: scene.coverage.counts,
     recoveriesMs,
   };
 }
@@ -91,7 +91,7 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
   try {
     await scene.cluster.platform.beginDay();
     history = scene.historyWith(await play(scene, work));
-    scene.marks.count(`deepest call ${(await scene.cluster.platform.usage()).depth}`);
+    scene.coverage.count(`deepest call ${(await scene.cluster.platform.usage()).depth}`);
     findings.push(...judge(history));
     findings.push(...(await findingsInShards(scene)));
     if (scene.cluster.splits) findings.push(...(await pullersLeft(scene.cluster)));
@@ -116,7 +116,7 @@ async function findingsInShards(scene: Scene): Promise<readonly string[]> {
       (await findingsAtRest(scene, next.id)).map((finding) => where + finding),
     );
   }
-  if (scene.cluster.splits) scene.marks.count(`ended with ${findings.size} shards`);
+  if (scene.cluster.splits) scene.coverage.count(`ended with ${findings.size} shards`);
   return [...findings.values()].flat();
 }
 

@@ -122,20 +122,20 @@ describe("a Worker with a jurisdiction", () => {
     expect((await client().log(secret).page()).records).toMatchObject([{ data: secret }]);
   });
 
-  test("wins against a bootstrap that has not seen the mark", async () => {
+  test("wins against a bootstrap that has not seen the pin", async () => {
     const body = JSON.stringify(bootstrapIdentity("main", 1, ["weur"]));
     const prepared = await fetch(`${local.url}/outside/1/prepare`, { method: "POST", body });
     expect(await prepared.json()).toBe(false);
   });
 
-  test("refuses in a new isolate too, even if the first mark is lost", async () => {
+  test("refuses in a new isolate too, even if the first pin is lost", async () => {
     await fetch(`${local.url}/outside/1/lose`);
     for (const vars of [anywhere, us]) await expectRefusals(local, { ...vars, isNew: true }, reason);
     expect(locationsOfSecret()).toEqual(["eu"]);
     expect(await send(local, eu, `GET /v1/logs/${secret}`)).toBe("200");
   });
 
-  test("purges an earlier cluster only in its jurisdiction, and its marks too", async () => {
+  test("purges an earlier cluster only in its jurisdiction, and its pins too", async () => {
     const old = { CLUSTER: "old", SHARDS: "1", isNew: true };
     const purge = (vars: object) =>
       send(local, vars, "POST /v1/cluster/purge?timeout_ms=60000", { name: "old" });

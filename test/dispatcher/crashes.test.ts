@@ -101,10 +101,10 @@ describe("an object that has lost its memory", () => {
     expect(await stage.stored("sub")).toMatchObject({ generation: 1 });
   });
 
-  it("between the event and its mark does not append the event again", async () => {
+  it("between the event and the record of its delivery does not append the event again", async () => {
     await settled(pull);
     await stage.append("events/a");
-    // The wake and its event are written; then the mark is lost, together with the object.
+    // The wake and its event are written; then the record of the delivery is lost, together with the object.
     stage.backing.mishaps.push(
       async () => {},
       async () => {},

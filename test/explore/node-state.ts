@@ -130,7 +130,7 @@ function silenced(node: NodeState): NodeState {
 /** All writes are durable: messages that waited leave, and the core is notified. */
 function sync(node: NodeState): Applied {
   const settled = { ...node, durable: node.written, held: nothing, isWriting: false };
-  const { node: after, out } = run(settled, atOnce, (raft) => raft.durable(raft.mark(), atOnce));
+  const { node: after, out } = run(settled, atOnce, (raft) => raft.durable(raft.writePosition(), atOnce));
   return { node: after, out: both(node.held, out) };
 }
 

@@ -4,12 +4,12 @@ import { type Image, imageOf } from "../core/raft/harness/disk.ts";
 /** Each node's disk at the start, by `id - 1`. */
 export type Start = readonly Image[];
 
-const mark = { term: 1, leader: 1, index: toIndex(2), round: 1 };
+const sleep = { term: 1, leader: 1, index: toIndex(2), round: 1 };
 
 /** The disk of a node of term 1 that sleeps. Node 1 leads. */
 const asleep: Image = {
   ...imageOf([1, 1], 1, 1),
-  sleepMark: mark,
+  sleepState: sleep,
 };
 
 /** The disks after a longer history, so that its continuations are within reach. */
@@ -24,9 +24,9 @@ export const starts: Readonly<Record<string, Start>> = {
   asleep: [asleep, asleep, asleep],
   /** Node 3 still sleeps from an earlier time, and lacks the last entry. */
   "asleep-without-one": [
-    { ...asleep, sleepMark: { ...mark, absent: [3] } },
+    { ...asleep, sleepState: { ...sleep, absent: [3] } },
     asleep,
-    { ...imageOf([1], 1, 1), sleepMark: { ...mark, index: toIndex(1), round: 0 } },
+    { ...imageOf([1], 1, 1), sleepState: { ...sleep, index: toIndex(1), round: 0 } },
   ],
 };
 

@@ -6,10 +6,10 @@ export function checkStep(before: NodeState, input: Input, after: NodeState): vo
   const { id, currentTerm, commitIndex, lastIndex } = after.core;
   demand(commitIndex <= lastIndex, () => `node ${id} commits entry ${commitIndex}, which it does not hold`);
   demand(lastIndex === after.written.log.length, () => `node ${id} has a wrong last index`);
-  const { sleepMark } = after.core;
+  const { sleepState } = after.core;
   demand(
-    sleepMark === null || (sleepMark.index === lastIndex && commitIndex === lastIndex),
-    () => `node ${id} sleeps with entries after its mark or its commit`,
+    sleepState === null || (sleepState.index === lastIndex && commitIndex === lastIndex),
+    () => `node ${id} sleeps with entries after its sleep index or its commit`,
   );
   if (input.kind === "crash") return;
   demand(currentTerm >= before.core.currentTerm, () => `node ${id} goes back to term ${currentTerm}`);

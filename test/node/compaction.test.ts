@@ -157,8 +157,8 @@ describe("a reader is never shown half of a snapshot", () => {
       { kind: "delete", name: "a" },
     ]);
     run(sender, [createCommand("z"), appendTo("z"), appendTo("z"), { kind: "fence", name: "f", token: "x" }]);
-    const mark = { index: toIndex(8), term: 1, readableIndex: toIndex(8) };
-    sender.write(persist({ snapshot: { mark, rows: [] } }));
+    const metadata = { index: toIndex(8), term: 1, readableIndex: toIndex(8) };
+    sender.write(persist({ snapshot: { metadata, rows: [] } }));
     sender.removeDead(100);
     const rows = sender.rows(toIndex(1), toIndex(8), 9_999, 99);
     // The row that made the fork is replaced by the one that fenced it.

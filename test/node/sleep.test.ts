@@ -74,7 +74,7 @@ test.each<readonly [string, Request]>([
   host.forward = () => {};
   ask(node, request);
   expect(node.status()).toMatchObject({ asleep: false, leader: 1 });
-  expect(host.storage.load()?.sleepMark).toBeNull();
+  expect(host.storage.load()?.sleepState).toBeNull();
 });
 
 test("a node that was woken sets its alarm only if it is still awake after a heartbeat", () => {

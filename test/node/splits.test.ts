@@ -233,7 +233,7 @@ describe("a shard by itself", () => {
     }
   }
 
-  test("splits when its load is over the mark for long, and only up to the most shards", () => {
+  test("splits when its load is over the threshold for long, and only up to the most shards", () => {
     const fleet = filled(growing);
     load(fleet, [low, high], 800);
     fleet.pass(1_000);
@@ -251,7 +251,7 @@ describe("a shard by itself", () => {
     load(fleet, [low, otherHigh], 4_000);
     expect(fleet.node("main/1").status()).toMatchObject({
       splitPoints: [],
-      overload: { mark: "load", reason: "uneven" },
+      overload: { threshold: "load", reason: "uneven" },
     });
   });
 
@@ -261,7 +261,7 @@ describe("a shard by itself", () => {
     load(fleet, [low], 6_000, 7_000);
     expect(fleet.node("main/1").status()).toMatchObject({
       splitPoints: [],
-      overload: { mark: "storage", reason: "uneven" },
+      overload: { threshold: "storage", reason: "uneven" },
     });
     fleet.ask("main/1", doing({ kind: "trim", name: low, before: 170 }));
     load(fleet, [high], 2_600, 7_000);

@@ -6,7 +6,7 @@ import type { Answer } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader, options } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
-const mark = options.storageBytesMax - 250_000_000;
+const highWaterMark = options.storageBytesMax - 250_000_000;
 const full = { kind: "failure", reason: "storage-full" };
 
 /** Moves a consumer. */
@@ -42,7 +42,7 @@ describe("while the storage of a follower is full, the leader", () => {
     ["a new log", createCommand("b")],
     ["a new consumer", consumer("new")],
   ])("refuses %s, at once", (_, command) => {
-    const leader = leaderBeside(mark + 1);
+    const leader = leaderBeside(highWaterMark + 1);
     expect(leader.ask({ kind: "command", command })).toMatchObject([full]);
     expect(leader.node.measures?.storageIsFull).toBe(true);
   });
@@ -55,14 +55,16 @@ describe("while the storage of a follower is full, the leader", () => {
     ["the position of a consumer that exists", consumer("old")],
     ["a log that is there already", createCommand("a")],
   ])("takes %s", (_, command) => {
-    expect(answerOf(leaderBeside(mark + 1), command, mark + 1)).toMatchObject({ kind: "outcome" });
+    expect(answerOf(leaderBeside(highWaterMark + 1), command, highWaterMark + 1)).toMatchObject({
+      kind: "outcome",
+    });
   });
 
   it("takes a snapshot only if it is not larger than the one that it replaces", () => {
     const leader = leaderBeside(0);
-    answerOf(leader, snapshotOf("a", 0, "two"), mark + 1);
-    expect(answerOf(leader, snapshotOf("a", 1, "three"), mark + 1)).toMatchObject(full);
-    expect(answerOf(leader, snapshotOf("a", 1, "one"), mark + 1)).toMatchObject({
+    answerOf(leader, snapshotOf("a", 0, "two"), highWaterMark + 1);
+    expect(answerOf(leader, snapshotOf("a", 1, "three"), highWaterMark + 1)).toMatchObject(full);
+    expect(answerOf(leader, snapshotOf("a", 1, "one"), highWaterMark + 1)).toMatchObject({
       outcome: { stored: true },
     });
   });
@@ -74,9 +76,9 @@ describe("while the storage of a follower is full, the leader", () => {
       { kind: "document", name: TENANTS_LOG, key: "a", value: new Uint8Array(1), expectedVersion: null },
     ],
   ])("takes %s, also the first time", (_, command) => {
-    const leader = leaderBeside(mark + 1);
+    const leader = leaderBeside(highWaterMark + 1);
     for (const step of [createCommand(command.name), command])
-      expect(answerOf(leader, step, mark + 1)).toMatchObject({ kind: "outcome" });
+      expect(answerOf(leader, step, highWaterMark + 1)).toMatchObject({ kind: "outcome" });
   });
 
   it("keeps the end of the reserve for what makes room", () => {
@@ -89,17 +91,17 @@ describe("while the storage of a follower is full, the leader", () => {
   });
 
   it("takes records again once there is room for more than one, and not before", () => {
-    const leader = leaderBeside(mark + 1);
+    const leader = leaderBeside(highWaterMark + 1);
     expect(leader.ask(append())).toMatchObject([full]);
-    leader.acknowledge(0, false, mark - 1_000_000);
+    leader.acknowledge(0, false, highWaterMark - 1_000_000);
     expect(leader.ask(append())).toMatchObject([full]);
-    leader.acknowledge(0, false, mark - 50_000_000);
+    leader.acknowledge(0, false, highWaterMark - 50_000_000);
     expect(leader.ask(append())).toEqual([]);
   });
 });
 
 it("a follower that can't be reached does not keep the others from taking records", () => {
-  const leader = leaderBeside(mark + 1);
+  const leader = leaderBeside(highWaterMark + 1);
   leader.node.unreachable(2);
   expect(leader.ask(append())).toEqual([]);
 });

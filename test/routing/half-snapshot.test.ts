@@ -50,9 +50,9 @@ async function leadWithHalf(): Promise<void> {
   down.clear();
   fleet.pass(300);
   await api.sendJson("POST", "/v1/cluster/leader", { node: 3 });
-  const mark = fleet.host("main/3").storage.load()?.snapshot;
+  const metadata = fleet.host("main/3").storage.load()?.snapshot;
   expect(statusOf(3)?.role).toBe("leader");
-  expect(mark?.index).toBeLessThan(Number(mark?.readableIndex));
+  expect(metadata?.index).toBeLessThan(Number(metadata?.readableIndex));
 }
 
 describe("a leader whose snapshot lacks a log's state, because a later entry has replaced it,", () => {
@@ -123,8 +123,8 @@ test("a node with half of a snapshot removes the records of a log that was delet
   const { storage, database } = fleet.host("main/3");
   const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
   const countBatches = () => database.sql.exec(query).one().batches;
-  const mark = storage.load()?.snapshot;
-  expect([Number(mark?.index) < Number(mark?.readableIndex), countBatches()]).toEqual([true, 1]);
+  const metadata = storage.load()?.snapshot;
+  expect([Number(metadata?.index) < Number(metadata?.readableIndex), countBatches()]).toEqual([true, 1]);
   await nodes.isolate().appendRecords("other", { data: "last" });
   fleet.pass(11_000);
   expect(countBatches()).toBe(0);

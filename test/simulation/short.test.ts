@@ -15,7 +15,7 @@ test("the same seed gives the same run, and another one another", () => {
   const second = simulate(7, events, true);
   expect(second.traceHash).toBe(first.traceHash);
   expect(second.events).toBe(first.events);
-  expect([...second.marks]).toEqual([...first.marks]);
+  expect([...second.coverage]).toEqual([...first.coverage]);
   expect(simulate(8, events).traceHash).not.toBe(first.traceHash);
 });
 

@@ -18,21 +18,21 @@ import { Nemesis } from "./world/nemesis.ts";
 import { Network } from "./world/network.ts";
 import { Random } from "./world/random.ts";
 import { Scheduler } from "./world/scheduler.ts";
-import { Marks, Trace } from "./world/trace.ts";
+import { Coverage, Trace } from "./world/trace.ts";
 import type { World } from "./world/world.ts";
 
 /** Runs a cluster, its clients and its faults for about `events` events, then heals it and judges. */
 export function simulate(seed: number, events: number, readable = false): Run {
   const plan = drawPlan(seed);
-  const marks = new Marks();
+  const coverage = new Coverage();
   const world: World = {
     plan,
     // The plan's random numbers begin with the seed itself; these must be others.
     random: new Random(~seed),
     scheduler: new Scheduler(),
     trace: new Trace(readable),
-    marks,
-    oracle: new Oracle(plan.options, marks),
+    coverage,
+    oracle: new Oracle(plan.options, coverage),
     healed: false,
     quietUntil: 0,
   };
@@ -45,7 +45,7 @@ export function simulate(seed: number, events: number, readable = false): Run {
     finding,
     traceHash: trace.hash,
     lines: trace.lines ?? [],
-    marks: marks.counts,
+    coverage: coverage.counts,
   };
 }
 

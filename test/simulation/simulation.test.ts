@@ -20,15 +20,15 @@ const regressions = readFileSync(new URL("./regressions.txt", import.meta.url), 
 test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 600_000 }, async () => {
   const summary = new Summary();
   const findings: string[] = [];
-  const marks = new Set<string>();
+  const coverage = new Set<string>();
   const take = (run: RunReport): void => {
     summary.add(run);
-    for (const name of run.marks.keys()) marks.add(name);
+    for (const name of run.coverage.keys()) coverage.add(name);
     if (run.finding !== null) findings.push(`${run.finding}\n${replayCommand(run.seed, events)}`);
   };
   await search(seeds, { events, jobs: availableParallelism(), stopAtFirst: false }, take);
   expect(findings).toEqual([]);
-  expect([...marks].filter((name) => name.startsWith("fault: ")).sort()).toMatchInlineSnapshot(`
+  expect([...coverage].filter((name) => name.startsWith("fault: ")).sort()).toMatchInlineSnapshot(`
     [
       "fault: a non-member's message",
       "fault: acknowledgement held back",
@@ -76,7 +76,7 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
       "fault: voter crashed after its grant",
     ]
   `);
-  expect([...marks].filter((name) => name.startsWith("reached: ")).sort()).toMatchInlineSnapshot(`
+  expect([...coverage].filter((name) => name.startsWith("reached: ")).sort()).toMatchInlineSnapshot(`
     [
       "reached: a configuration was written",
       "reached: a crash took what was held back",

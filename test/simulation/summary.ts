@@ -16,30 +16,30 @@ export interface Run {
   readonly traceHash: string;
   /** Only when asked for. */
   readonly lines: readonly string[];
-  readonly marks: ReadonlyMap<string, number>;
+  readonly coverage: ReadonlyMap<string, number>;
 }
 
 /** What the search gets to know of a run. */
-export type RunReport = Pick<Run, "seed" | "events" | "finding" | "marks">;
+export type RunReport = Pick<Run, "seed" | "events" | "finding" | "coverage">;
 
 /** Adds up many runs. */
 export class Summary {
-  readonly #marks = new Map<string, number>();
+  readonly #coverage = new Map<string, number>();
   readonly #beganMs = performance.now();
   #seeds = 0;
   #events = 0;
   findings = 0;
 
-  add({ events, finding, marks }: RunReport): void {
+  add({ events, finding, coverage }: RunReport): void {
     this.#seeds += 1;
     this.#events += events;
     if (finding !== null) this.findings += 1;
-    for (const [name, count] of marks) this.#marks.set(name, (this.#marks.get(name) ?? 0) + count);
+    for (const [name, count] of coverage) this.#coverage.set(name, (this.#coverage.get(name) ?? 0) + count);
   }
 
   /** How often each fault struck, and each state was reached. */
   table(): string {
-    const rows = [...this.#marks].sort(([a], [b]) => (a < b ? -1 : 1));
+    const rows = [...this.#coverage].sort(([a], [b]) => (a < b ? -1 : 1));
     return rows.map(([name, count]) => `${String(count).padStart(12)}  ${name}`).join("\n");
   }
 

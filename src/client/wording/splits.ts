@@ -41,13 +41,13 @@ export function stuckText(split: ShardSplit): string | null {
   return `It serves, but the split into shard ${into} has been ${step} for ${span(stepMs)}.${waitsText(split)} ${todo}`;
 }
 
-/** Why a shard over a mark does not split, and what to do. */
-export function overloadText({ mark, reason }: ShardOverload): string {
-  const over = mark === "load" ? "it takes too many writes" : "half of its storage is used";
+/** Why a shard over a threshold does not split, and what to do. */
+export function overloadText({ threshold, reason }: ShardOverload): string {
+  const over = threshold === "load" ? "it takes too many writes" : "half of its storage is used";
   if (reason === "shards-max")
     return `It serves, but ${over}, and it is too small to split again. Put new logs into the cluster of another Worker.`;
   const todo =
-    mark === "load"
+    threshold === "load"
       ? "one busy log, or a few, take most of the writes. Send larger batches, or spread the records over more logs."
       : "one large log, or a few, have most of the records. Trim them, or archive their old records.";
   return `It serves, but ${over}, and a split would not help: ${todo}`;

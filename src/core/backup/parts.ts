@@ -18,7 +18,7 @@ import { BackupError, frame, framesOf } from "./frames.ts";
 
 /** The version of the file's form. Raise it when an older reader can't read the file any more. */
 const backupVersion = 1;
-const mark = "timberline-backup";
+const magic = "timberline-backup";
 
 /**
  * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
@@ -103,7 +103,7 @@ export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
 function fieldsOf(part: Part): readonly unknown[] {
   switch (part.kind) {
     case "head":
-      return [mark, backupVersion, part.shard, part.since, ...fieldsOfSource(part)];
+      return [magic, backupVersion, part.shard, part.since, ...fieldsOfSource(part)];
     case "rows":
       return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
     case "archived":
@@ -218,9 +218,9 @@ function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): 
 export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
   try {
     const [kind, ...fields] = unpack(payload);
-    if (isFirst && kind !== mark) throw new CodecError("the head is missing");
+    if (isFirst && kind !== magic) throw new CodecError("the head is missing");
     switch (kind) {
-      case mark:
+      case magic:
         return toHead(fields);
       case "rows":
         return toRows(fields);

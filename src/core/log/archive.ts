@@ -5,7 +5,13 @@ import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
 import { type ArchiveEntry, type ArchiveRule, type LogId, toSeq, type Volume } from "./types.ts";
-import { type BatchMark, firstNeeded, type Incarnation, type LogView, presentIncarnation } from "./view.ts";
+import {
+  type BatchPosition,
+  firstNeeded,
+  type Incarnation,
+  type LogView,
+  presentIncarnation,
+} from "./view.ts";
 
 /**
  * The batches of a log's next volume: the oldest `volumeBytes`, or a little less, once the archive rule lets all of them move.
@@ -20,10 +26,10 @@ export function nextVolume(subject: Subject, byDefault: ArchiveRule, volumeBytes
   const first = view.batchAt(log, nextToArchive(incarnation, view));
   // During a restore a fork may still read records before a gap, and a volume can't span a gap.
   if (first === null || first.start < (state.restored?.denseFrom ?? 0)) return null;
-  const isOld = ({ bytes, timestamp }: BatchMark): boolean =>
+  const isOld = ({ bytes, timestamp }: BatchPosition): boolean =>
     (afterBytes !== null && bytes <= tail.bytes - afterBytes) ||
     (afterAgeMs !== null && timestamp < now - afterAgeMs);
-  const isFull = ({ bytes }: BatchMark): boolean => bytes - first.bytes >= volumeBytes;
+  const isFull = ({ bytes }: BatchPosition): boolean => bytes - first.bytes >= volumeBytes;
   const span = { log, from: first.start, until: tail.seq };
   const until = seek(span, view, (batch) => isOld(batch) && !isFull(batch));
   const next = view.batchAt(log, until);

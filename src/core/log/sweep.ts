@@ -2,7 +2,7 @@ import { keepsForgotten } from "./decide-append.ts";
 import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
-import type { BatchMark, LogView } from "./view.ts";
+import type { BatchPosition, LogView } from "./view.ts";
 
 /** The entry that ends a log whose time is over, or trims its oldest records; null: nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
@@ -39,7 +39,7 @@ function firstRetained(subject: Subject): Seq {
  * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed together with its
  * own first batch.
  */
-function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchMark) => boolean): Seq {
+function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchPosition) => boolean): Seq {
   const { start, earliest } = incarnation.state;
   const from = Math.max(start, earliest);
   // Usually even the oldest batch stays. Checking that first reads only one row.
@@ -63,7 +63,7 @@ export interface Span {
 export function seek(
   { log, from, until }: Span,
   view: LogView,
-  isBefore: (batch: BatchMark) => boolean,
+  isBefore: (batch: BatchPosition) => boolean,
 ): Seq {
   let low = from;
   let high = until;

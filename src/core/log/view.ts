@@ -31,7 +31,7 @@ export interface ProducerBatch {
 }
 
 /** The position of a batch, or of the batches of a volume, which count as one. */
-export interface BatchMark {
+export interface BatchPosition {
   readonly start: Seq;
   readonly count: number;
   readonly timestamp: number;
@@ -59,7 +59,7 @@ export interface LogView {
   /** The end of a log, deleted or not. */
   tail(log: LogId): Tail;
   /** The batch of this incarnation that holds a record; null if there is none. */
-  batchAt(log: LogId, seq: number): BatchMark | null;
+  batchAt(log: LogId, seq: number): BatchPosition | null;
   /** At most `limit` volumes of this incarnation, in order. They begin with the first volume that ends after record `from`. */
   volumes(log: LogId, from: number, limit: number): readonly Volume[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */

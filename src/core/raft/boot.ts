@@ -15,8 +15,8 @@ import {
   type LogReader,
   type NodeId,
   type Options,
-  type SleepMark,
-  type SnapshotMark,
+  type SleepState,
+  type SnapshotMetadata,
   type Term,
   toIndex,
 } from "./types.ts";
@@ -33,15 +33,15 @@ export interface RaftInit {
   readonly hardState: HardState;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  readonly snapshot: SnapshotMark;
-  /** The mark of a node that was asleep when it stopped. */
-  readonly sleepMark: SleepMark | null;
+  readonly snapshot: SnapshotMetadata;
+  /** The sleep state of a node that was asleep when it stopped. */
+  readonly sleepState: SleepState | null;
   readonly trace?: RaftTrace | null;
 }
 
 /** A node starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
-  const { sleepMark, hardState, trace = null, ...given } = init;
+  const { sleepState, hardState, trace = null, ...given } = init;
   const state: State = {
     ...given,
     ...hardState,
@@ -54,7 +54,7 @@ export function boot(init: RaftInit, now: number): State {
     leaderDurableIndex: toIndex(0),
     electionDeadline: 0,
     isRemoved: hardState.isRemoved === true,
-    sleepMark: null,
+    sleepState: null,
     hasReaders: false,
     storageBytes: 0,
     effects: noEffects(),
@@ -65,7 +65,7 @@ export function boot(init: RaftInit, now: number): State {
   resetElectionDeadline(state, now);
   // A node that has probably led its term would wait in vain for that term's leader (decision 31).
   if (hardState.votedFor === init.id && init.lastTerm === hardState.currentTerm) state.electionDeadline = now;
-  if (sleepMark !== null) resumeAsleep(state, sleepMark, now);
+  if (sleepState !== null) resumeAsleep(state, sleepState, now);
   return state;
 }
 
@@ -91,12 +91,12 @@ export function takeEffects(state: State): Ready {
   return ready;
 }
 
-function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepMark }: State): Persist | null {
+function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepState }: State): Persist | null {
   const { hardStateChanged, sleepChanged, truncateFrom, snapshot, append } = effects;
   if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
-    sleep: sleepChanged ? (sleepMark ?? "awake") : null,
+    sleep: sleepChanged ? (sleepState ?? "awake") : null,
     truncateFrom,
     snapshot,
     append,

@@ -43,7 +43,7 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
  * completing its own removal.
  */
 export function onRemoved(state: State, now: number): void {
-  if (state.role.name === "leader" && state.sleepMark === null) return;
+  if (state.role.name === "leader" && state.sleepState === null) return;
   wake(state, now);
   state.isRemoved = true;
   state.effects.hardStateChanged = true;

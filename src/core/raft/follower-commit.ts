@@ -1,6 +1,6 @@
 import { isJoint } from "./configuration.ts";
 import type { LeaderDurable } from "./messages.ts";
-import type { DurableMark } from "./ready.ts";
+import type { WritePosition } from "./ready.ts";
 import type { Leader, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
@@ -36,12 +36,12 @@ export function onLeaderDurable(state: State, { index }: LeaderDurable): void {
 }
 
 /**
- * What a follower may commit once its log is durable up to `mark`. If that log ends with an entry of the current term, it is a
+ * What a follower may commit once its log is durable up to `position`. If that log ends with an entry of the current term, it is a
  * prefix of the leader's log (paper §5.3), and nothing truncates it in this term.
  */
-export function committableAt(state: State, mark: DurableMark): Index {
-  if (mark.lastTerm !== state.currentTerm) return state.commitIndex;
+export function committableAt(state: State, position: WritePosition): Index {
+  if (position.lastTerm !== state.currentTerm) return state.commitIndex;
   // A change of the members has begun since the leader vouched. Each commit needs a quorum of the configuration in force.
   if (state.configurationIndex > state.leaderDurableIndex) return state.commitIndex;
-  return toIndex(Math.max(state.commitIndex, Math.min(state.leaderDurableIndex, mark.lastIndex)));
+  return toIndex(Math.max(state.commitIndex, Math.min(state.leaderDurableIndex, position.lastIndex)));
 }

@@ -17,7 +17,7 @@ import {
   type State,
   takeRole,
 } from "./state.ts";
-import { type EntryKind, type Index, type NodeId, type SleepMark, toIndex } from "./types.ts";
+import { type EntryKind, type Index, type NodeId, type SleepState, toIndex } from "./types.ts";
 
 /** A new leader opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
 export function becomeLeader(state: State, now: number): void {
@@ -46,11 +46,11 @@ export function appendCommand(state: State, leader: Leader, data: Uint8Array): I
 }
 
 /**
- * A leader that restarts while asleep resumes its term. Its mark shows that all present nodes held the whole log, and that the
+ * A leader that restarts while asleep resumes its term. Its sleep state shows that all present nodes held the whole log, and that the
  * leader has sent nothing new since then. Old acknowledgements may still be under way, so its read rounds continue from the
- * mark.
+ * sleep state.
  */
-export function resumeLeader(state: State, { index, round, absent }: SleepMark, now: number): void {
+export function resumeLeader(state: State, { index, round, absent }: SleepState, now: number): void {
   const progress = (id: NodeId): Progress =>
     absent?.includes(id)
       ? absentProgress(index, now - state.options.electionTimeoutMs, now)

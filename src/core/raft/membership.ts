@@ -67,8 +67,8 @@ export function nextConfiguration(
  * an unreachable region comes back. No other change may be in flight, and the other voters that answer must be a majority.
  */
 export function dueReplacement(state: State, now: number): Pick<Replacement, "member" | "fault"> | null {
-  const { role, configuration, configurationIndex, commitIndex, sleepMark, options } = state;
-  if (role.name !== "leader" || sleepMark !== null || role.transfer !== null) return null;
+  const { role, configuration, configurationIndex, commitIndex, sleepState, options } = state;
+  if (role.name !== "leader" || sleepState !== null || role.transfer !== null) return null;
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   if (isChanging || commitIndex < Math.max(role.termStart, configurationIndex)) return null;
   const heardAt = reachedByMajority(configuration, (id) => {

@@ -13,7 +13,7 @@ import {
 } from "./membership.ts";
 import type { LeaderDurable, Message } from "./messages.ts";
 import { beginRead, readsWantEntry, settleReads } from "./reads.ts";
-import type { DurableMark, NotTaken, Ready } from "./ready.ts";
+import type { NotTaken, Ready, WritePosition } from "./ready.ts";
 import { dismissNonMember, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
@@ -63,7 +63,7 @@ export class Raft {
    */
   wake(now: number): void {
     const state = this.#state;
-    if (state.sleepMark !== null) wake(state, now);
+    if (state.sleepState !== null) wake(state, now);
     else if (state.role.name === "leader") keepAwake(state, state.role, now);
   }
 
@@ -82,9 +82,9 @@ export class Raft {
 
   /** A leader that is awake appends a no-op, so that the entry before it can be compacted. */
   appendNoop(): void {
-    const { role, sleepMark } = this.#state;
+    const { role, sleepState } = this.#state;
     this.#expectTaken();
-    if (role.name === "leader" && role.transfer === null && sleepMark === null) appendNoop(this.#state);
+    if (role.name === "leader" && role.transfer === null && sleepState === null) appendNoop(this.#state);
   }
 
   /**
@@ -215,8 +215,8 @@ export class Raft {
 
   /** Whether this node leads a shard that can begin to fall asleep with the next `replicate`. */
   maySleep(now: number): boolean {
-    const { role, sleepMark } = this.#state;
-    if (role.name !== "leader" || sleepMark !== null || role.sleepRound !== null) return false;
+    const { role, sleepState } = this.#state;
+    if (role.name !== "leader" || sleepState !== null || role.sleepRound !== null) return false;
     // A leader without peers confirms its reads itself, and then nothing keeps it awake.
     settleReads(this.#state, role);
     return maySleep(this.#state, role, now);
@@ -228,12 +228,12 @@ export class Raft {
    */
   replicate(now: number, isHostDone = true): void {
     this.#expectTaken();
-    const { role, sleepMark } = this.#state;
-    if (role.name === "leader" && sleepMark === null) replicate(this.#state, role, now, isHostDone);
+    const { role, sleepState } = this.#state;
+    if (role.name === "leader" && sleepState === null) replicate(this.#state, role, now, isHostDone);
   }
 
   /** How far this node has written, to be passed to `durable` later. */
-  mark(): DurableMark {
+  writePosition(): WritePosition {
     const { currentTerm: term, lastIndex, lastTerm } = this.#state;
     return { term, lastIndex, lastTerm };
   }
@@ -241,20 +241,20 @@ export class Raft {
   /** Whether this follower commits more as soon as `durable` tells it that all its writes are durable. */
   get awaitsOwnCopy(): boolean {
     const { leaderDurableIndex, commitIndex } = this.#state;
-    return leaderDurableIndex > commitIndex && committableAt(this.#state, this.mark()) > commitIndex;
+    return leaderDurableIndex > commitIndex && committableAt(this.#state, this.writePosition()) > commitIndex;
   }
 
   /**
-   * Everything that was written when `mark` was taken is durable. A mark of an older term is ignored: its entries may have
+   * Everything that was written when `position` was taken is durable. A position of an older term is ignored: its entries may have
    * been rewritten since.
    */
-  durable(mark: DurableMark, now: number): void {
+  durable(position: WritePosition, now: number): void {
     const state = this.#state;
     this.#expectTaken();
-    if (mark.term !== state.currentTerm) return;
+    if (position.term !== state.currentTerm) return;
     onOwnVoteDurable(state, now);
-    if (state.role.name === "leader") onOwnLogDurable(state, state.role, mark.lastIndex, now);
-    else state.commitIndex = committableAt(state, mark);
+    if (state.role.name === "leader") onOwnLogDurable(state, state.role, position.lastIndex, now);
+    else state.commitIndex = committableAt(state, position);
   }
 
   /** Takes the effects of the inputs since the last call. */
@@ -272,13 +272,13 @@ export class Raft {
   }
 
   #expectAwake(): void {
-    invariant(this.#state.sleepMark === null, "`wake` was not called before a request");
+    invariant(this.#state.sleepState === null, "`wake` was not called before a request");
   }
 }
 
 function doWhatIsDue(state: State, now: number): void {
   const { role } = state;
-  if (state.sleepMark !== null) {
+  if (state.sleepState !== null) {
     // Every tick probes: a leader that has restarted does not know when it last probed.
     if (role.name === "leader") probeAbsent(state, role, now);
   } else if (role.name !== "leader") {
@@ -298,8 +298,8 @@ function quorumDeadline(state: State, leader: Leader, now: number): number {
 
 /** When something is next due, heartbeats included. Null: never. */
 function dueAt(state: State): number | null {
-  const { sleepMark, role, options, electionDeadline } = state;
-  if (sleepMark !== null) return role.name === "leader" ? probesAt(state, role) : null;
+  const { sleepState, role, options, electionDeadline } = state;
+  if (sleepState !== null) return role.name === "leader" ? probesAt(state, role) : null;
   if (role.name !== "leader") return canLead(state) ? electionDeadline : null;
   if (role.peers.size === 0) return sleepsAt(state, role);
   const heartbeats = [...role.peers.values()].map(({ sentAt }) => sentAt + options.heartbeatMs);

@@ -1,24 +1,25 @@
 import type { Message } from "./messages.ts";
-import type { Entry, HardState, Index, SleepMark, SnapshotMark, Term } from "./types.ts";
+import type { Entry, HardState, Index, SleepState, SnapshotMetadata, Term } from "./types.ts";
 
 /** The writes of an input: one transaction, in the order of these fields. */
 export interface Persist {
   readonly hardState: HardState | null;
-  /** The mark of a node that falls asleep. `awake` clears it, null leaves it as it is. */
-  readonly sleep: SleepMark | "awake" | null;
+  /** The state of a node that falls asleep. `awake` clears it, null leaves it as it is. */
+  readonly sleep: SleepState | "awake" | null;
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
   readonly snapshot: SnapshotWrite | null;
   readonly append: readonly Entry[];
 }
 
-/** Whether a sleep ends with a new entry. The entry voids the sleep mark, so the mark need not be cleared. */
-export const voidsMark = ({ sleep, append }: Persist): boolean => sleep === "awake" && append.length > 0;
+/** Whether a sleep ends with a new entry. The entry voids the sleep state, which then need not be cleared. */
+export const voidsSleepState = ({ sleep, append }: Persist): boolean =>
+  sleep === "awake" && append.length > 0;
 
-/** A new snapshot mark. If a chunk came in and the log was shorter, the log now ends at the mark. */
+/** New snapshot metadata. If a chunk came in and the log was shorter, the log now ends at the snapshot index. */
 export interface SnapshotWrite {
-  readonly mark: SnapshotMark;
-  /** The chunk's entries between the end of the log and the mark. Their indexes may have gaps. */
+  readonly metadata: SnapshotMetadata;
+  /** The chunk's entries between the end of the log and the snapshot index. Their indexes may have gaps. */
   readonly rows: readonly Entry[];
 }
 
@@ -50,7 +51,7 @@ export interface Ready {
 }
 
 /** How far a node had written when it asked for a sync. The host passes it to `Raft.durable` when the sync is done. */
-export interface DurableMark {
+export interface WritePosition {
   readonly term: Term;
   readonly lastIndex: Index;
   readonly lastTerm: Term;

@@ -47,7 +47,7 @@ export function receive(state: State, message: Message, now: number): void {
     return;
   }
   if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
-  if (state.sleepMark !== null && disturbs(state.sleepMark, message)) wake(state, now);
+  if (state.sleepState !== null && disturbs(state.sleepState, message)) wake(state, now);
   if (message.term > state.currentTerm && !meetNewerTerm(state, message, now)) return;
   if (message.term < state.currentTerm) answerStale(state, message);
   else dispatch(state, message, now);
@@ -248,7 +248,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
     term,
     round,
     matchIndex: lastNewIndex,
-    asleep: state.sleepMark !== null,
+    asleep: state.sleepState !== null,
     hasReaders: state.hasReaders,
     storageBytes: state.storageBytes,
     format: newestFormat,

@@ -16,7 +16,7 @@ const entriesMax = 1_024;
 export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   settleReads(state, leader);
   advanceSleep(state, leader, now, isHostDone);
-  if (state.sleepMark !== null) return;
+  if (state.sleepState !== null) return;
   const heartbeatDue = Array.from(leader.peers.values()).some(
     ({ sentAt }) => now - sentAt >= state.options.heartbeatMs,
   );
@@ -37,7 +37,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
 
-/** A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep mark stays true. */
+/** A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep state stays true. */
 export function probeAbsent(state: State, leader: Leader, now: number): void {
   for (const [peer, progress] of leader.peers) {
     if (!progress.isAbsent) continue;

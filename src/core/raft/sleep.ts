@@ -3,7 +3,7 @@ import { quorumHeardAt, resumeLeader } from "./leader.ts";
 import type { Message } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type Leader, resetElectionDeadline, type State } from "./state.ts";
-import { invariant, type NodeId, type SleepMark, toIndex } from "./types.ts";
+import { invariant, type NodeId, type SleepState, toIndex } from "./types.ts";
 
 /**
  * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no leader asks for votes
@@ -126,23 +126,23 @@ function cancelSleep(leader: Leader): void {
   for (const progress of leader.peers.values()) progress.sentAt = Number.NEGATIVE_INFINITY;
 }
 
-export function fallAsleep(state: State, mark: SleepMark): void {
-  if (state.sleepMark !== null) return;
-  invariant(state.commitIndex === mark.index, `not all up to ${mark.index} is committed`);
-  state.sleepMark = mark;
+export function fallAsleep(state: State, sleep: SleepState): void {
+  if (state.sleepState !== null) return;
+  invariant(state.commitIndex === sleep.index, `not all up to ${sleep.index} is committed`);
+  state.sleepState = sleep;
   state.effects.sleepChanged = true;
   // Peers may remove rows while they fall asleep or sleep, and do not report their new size.
   if (state.role.name === "leader")
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
 
-/** A node that restarts goes on sleeping if its mark has the current term and the log's last index. Any other mark is stale. */
-export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
-  if (mark.term !== state.currentTerm || mark.index !== state.lastIndex) return;
-  state.sleepMark = mark;
-  state.commitIndex = mark.index;
-  state.leader = mark.leader;
-  if (mark.leader === state.id) resumeLeader(state, mark, now);
+/** A node that restarts goes on sleeping if its sleep state has the current term and the log's last index. Any other is stale. */
+export function resumeAsleep(state: State, sleep: SleepState, now: number): void {
+  if (sleep.term !== state.currentTerm || sleep.index !== state.lastIndex) return;
+  state.sleepState = sleep;
+  state.commitIndex = sleep.index;
+  state.leader = sleep.leader;
+  if (sleep.leader === state.id) resumeLeader(state, sleep, now);
 }
 
 /**
@@ -150,8 +150,8 @@ export function resumeAsleep(state: State, mark: SleepMark, now: number): void {
  * restarts its election timer.
  */
 export function wake(state: State, now: number): void {
-  if (state.sleepMark === null) return;
-  state.sleepMark = null;
+  if (state.sleepState === null) return;
+  state.sleepState = null;
   state.effects.sleepChanged = true;
   const { role } = state;
   if (role.name !== "leader") {
@@ -169,13 +169,13 @@ export function wake(state: State, now: number): void {
  * Whether a message shows that another node is awake, so that this node must wake too. Late messages and answers don't show
  * that.
  */
-export function disturbs(mark: SleepMark, message: Message): boolean {
+export function disturbs(sleep: SleepState, message: Message): boolean {
   // A node that gives its pre-vote for a later term has not entered that term.
   if (message.type === "PreVoteResponse" && message.granted) return false;
-  if (message.term !== mark.term) return message.term > mark.term;
+  if (message.term !== sleep.term) return message.term > sleep.term;
   switch (message.type) {
     case "AppendEntries":
-      return !message.sleep && message.round >= mark.round;
+      return !message.sleep && message.round >= sleep.round;
     case "PreVote":
     case "RequestVote":
     case "TimeoutNow":
@@ -183,7 +183,7 @@ export function disturbs(mark: SleepMark, message: Message): boolean {
       return true;
     case "InstallSnapshot":
       // A late message put this node to sleep, although it lacks entries.
-      return message.lastIndex > mark.index;
+      return message.lastIndex > sleep.index;
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
     case "InstallSnapshotResponse":

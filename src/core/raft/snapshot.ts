@@ -63,7 +63,7 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
-  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later mark.
+  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later snapshot index.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const chunk = {
     type: "InstallSnapshot",
@@ -101,17 +101,17 @@ function install(state: State, message: InstallSnapshot): void {
   state.commitIndex = index;
   if (isThere) return;
   const readableIndex = toIndex(Math.max(snapshot.readableIndex, message.snapshotIndex));
-  const mark = { index, term, readableIndex };
+  const metadata = { index, term, readableIndex };
   const rows = entries.filter((entry) => entry.index > commitIndex);
   if (state.lastIndex > commitIndex) {
     const from = toIndex(commitIndex + 1);
     state.trace?.({ kind: "truncation", from, to: state.lastIndex, why: "snapshot" });
     effects.truncateFrom = from;
   }
-  effects.snapshot = { mark, rows };
+  effects.snapshot = { metadata, rows };
   if (state.configurationIndex > commitIndex) adoptConfiguration(state, commitIndex);
   for (const row of rows) adoptFrom(state, row);
-  state.snapshot = mark;
+  state.snapshot = metadata;
   state.lastIndex = index;
   state.lastTerm = term;
 }
@@ -124,7 +124,7 @@ export function compact(state: State, index: Index): void {
     index <= state.commitIndex && term !== null,
     `entry ${index} is not committed and can't be compacted`,
   );
-  const mark = { ...state.snapshot, index, term };
-  state.snapshot = mark;
-  state.effects.snapshot = { mark, rows: [] };
+  const metadata = { ...state.snapshot, index, term };
+  state.snapshot = metadata;
+  state.effects.snapshot = { metadata, rows: [] };
 }

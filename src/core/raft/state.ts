@@ -10,8 +10,8 @@ import {
   type LogReader,
   type NodeId,
   type Options,
-  type SleepMark,
-  type SnapshotMark,
+  type SleepState,
+  type SnapshotMetadata,
   type Term,
   toIndex,
 } from "./types.ts";
@@ -35,7 +35,7 @@ export interface State {
   configuration: Configuration;
   /** The index of the configuration's entry. */
   configurationIndex: Index;
-  snapshot: SnapshotMark;
+  snapshot: SnapshotMetadata;
 
   role: Role;
   /** The leader of `currentTerm`, if known. */
@@ -49,7 +49,7 @@ export interface State {
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
   isRemoved: boolean;
   /** Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
-  sleepMark: SleepMark | null;
+  sleepState: SleepState | null;
   /** Readers wait here for commits. Set by the host. */
   hasReaders: boolean;
   /** The size of the storage here, bytes. Set by the host. */

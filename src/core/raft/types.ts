@@ -44,7 +44,7 @@ export interface HardState {
  * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Their dead rows are
  * removed. The rows that remain are the snapshot.
  */
-export interface SnapshotMark {
+export interface SnapshotMetadata {
   /** The last compacted entry; 0 if the log is whole. */
   readonly index: Index;
   /** The term of that entry. */
@@ -56,22 +56,22 @@ export interface SnapshotMark {
   readonly readableIndex: Index;
 }
 
-/** The mark of a log that was never compacted. */
-export const noSnapshot: SnapshotMark = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
+/** The metadata of a log that was never compacted. */
+export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
 
 /**
- * The mark that a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that wakes
- * clears or voids it before it sends anything. So if a leader restarts and finds its own mark, it has sent nothing new since it
+ * What a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that wakes
+ * clears or voids it before it sends anything. So if a leader restarts and finds its own sleep state, it has sent nothing new since it
  * fell asleep, and resumes its term.
  */
-export interface SleepMark {
+export interface SleepState {
   readonly term: Term;
   readonly leader: NodeId;
   /** The end of the log, all of it committed. */
   readonly index: Index;
   /** The round in which the shard fell asleep. All later rounds are above it. */
   readonly round: number;
-  /** The members that the shard sleeps without, if there are any. Only the leader's mark names them. */
+  /** The members that the shard sleeps without, if there are any. Only the leader's sleep state names them. */
   readonly absent?: readonly NodeId[];
 }
 

@@ -73,8 +73,8 @@ export class Archiver {
 
   /** Begins the next volume, if one is due. */
   review(): void {
-    const { role, sleepMark, snapshot, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
-    if (this.#isBusy || role.name !== "leader" || sleepMark !== null) return;
+    const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
+    if (this.#isBusy || role.name !== "leader" || sleepState !== null) return;
     if (this.#parts.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
     const span = this.#next(upTo);
     if (span === null) return;
@@ -172,7 +172,7 @@ export class Archiver {
     const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
     // The shard may have fallen asleep meanwhile.
-    const isAsleep = raft.state.sleepMark !== null;
+    const isAsleep = raft.state.sleepState !== null;
     if (isAsleep) raft.wake(this.#parts.now());
     if (!propose(entry)) {
       this.#end(this.#options.retryMs);

@@ -51,9 +51,9 @@ export class Reclaimer {
 
   /** Notices trims and deletions, and starts a scan if one is due. */
   review(): void {
-    const { role, sleepMark, commitIndex } = this.#parts.raft.state;
+    const { role, sleepState, commitIndex } = this.#parts.raft.state;
     if (role.name !== "leader") this.#seen = null;
-    if (role.name !== "leader" || sleepMark !== null) return;
+    if (role.name !== "leader" || sleepState !== null) return;
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
     const now = this.#parts.now();

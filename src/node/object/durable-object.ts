@@ -44,7 +44,7 @@ const endedFull = new Set<string>();
  */
 const stoppedByLimit = new Set<string>();
 
-/** The key of the mark in an object that stands for a cluster in a jurisdiction: see decision 28. */
+/** The key of the pin in an object that stands for a cluster in a jurisdiction: see decision 28. */
 const JURISDICTION = "jurisdiction";
 
 /** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
@@ -191,7 +191,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
           this.#bootstrapRecord((await request.json<{ news: BootstrapRecord | null }>()).news),
         );
       case paths.jurisdiction:
-        return Response.json(this.#jurisdiction((await request.json<{ mark: string | null }>()).mark));
+        return Response.json(this.#jurisdiction((await request.json<{ pin: string | null }>()).pin));
       case paths.socket:
         return this.#accept(request);
       case paths.erase:
@@ -288,13 +288,13 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return news;
   }
 
-  /** See `jurisdictionAt`. The first mark stays. */
-  #jurisdiction(mark: string | null): string | null {
+  /** See `jurisdictionAt`. The first pin stays. */
+  #jurisdiction(pin: string | null): string | null {
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
     const { kv } = this.ctx.storage;
     const known = kv.get<string>(JURISDICTION);
-    if (known === undefined && mark !== null) kv.put(JURISDICTION, mark);
-    return known ?? mark;
+    if (known === undefined && pin !== null) kv.put(JURISDICTION, pin);
+    return known ?? pin;
   }
 
   /** See `eraseNode`. A node restarts, so that none of its work continues. */

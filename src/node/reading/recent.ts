@@ -27,7 +27,7 @@ export class RecentEntries implements LogReader {
   written({ truncateFrom, snapshot, append }: Persist): void {
     if (truncateFrom !== null) this.#keep(this.#entries.filter(({ index }) => index < truncateFrom));
     // The kept entries have no gaps.
-    if (snapshot !== null) this.#keep(this.#entries.filter(({ index }) => index > snapshot.mark.index));
+    if (snapshot !== null) this.#keep(this.#entries.filter(({ index }) => index > snapshot.metadata.index));
     for (const entry of append) {
       this.#entries.push(entry);
       this.#bytes += entry.data.byteLength;

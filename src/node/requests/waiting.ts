@@ -230,8 +230,8 @@ export class Readers {
   /** Whether readers wait here for an entry that the leader may have committed already. */
   #isKeptWaiting(): boolean {
     const { raft, waiting } = this.#parts;
-    const { sleepMark, lastIndex, commitIndex } = raft.state;
-    if (sleepMark !== null) return false;
+    const { sleepState, lastIndex, commitIndex } = raft.state;
+    if (sleepState !== null) return false;
     return (
       waiting.commits.size > 0 || (lastIndex > commitIndex && (this.#hasTails || waiting.tails.size > 0))
     );

@@ -215,6 +215,6 @@ export class Bootstrapping {
 
 /** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the initialization. */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
-  const snapshot = { mark: { index, term, readableIndex: index }, rows };
+  const snapshot = { metadata: { index, term, readableIndex: index }, rows };
   return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };
 }

@@ -8,7 +8,7 @@ import type { LogHead } from "../storage/contract.ts";
 import type { Notes } from "../tasks/notes.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 
-/** The load must be over its mark in this many windows in a row. */
+/** The load must be over its threshold in this many windows in a row. */
 const windows = 6;
 /** After a split, the next one waits this many times `afterMs`. */
 const coolDown = 3;
@@ -25,22 +25,22 @@ type Halves = [number, number];
 const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > shareMin * (lower + upper);
 
 /**
- * Decides at the leader when its shard needs a split: load or storage is over its mark for minutes, and both halves have a good
+ * Decides at the leader when its shard needs a split: load or storage is over its threshold for minutes, and both halves have a good
  * part of it. The leader counts writes, because its clock stands still while it works.
  */
 export class Growth {
   readonly #parts: NodeParts;
   readonly #options: SplitOptions;
   readonly #limit: StorageLimit;
-  /** The writes of the present window. They are told apart by their halves only if the window before was over the mark. */
+  /** The writes of the present window. They are told apart by their halves only if the window before was over the threshold. */
   #writes = 0;
   #halves: Halves = [0, 0];
   /** When the present window began, on the clock of consensus. */
   #windowAt: number;
-  /** How many windows in a row were over the mark, and how many of the last ones were even too. */
+  /** How many windows in a row were over the threshold, and how many of the last ones were even too. */
   #hotWindows = 0;
   #evenWindows = 0;
-  /** Since when the storage is over its mark, ms since the epoch; null: it is not. */
+  /** Since when the storage is over its threshold, ms since the epoch; null: it is not. */
   #largeSince: number | null;
   /** The size of the storage when a split would not have helped; 0: the logs were not weighed. */
   #unevenBytes: number;
@@ -64,18 +64,18 @@ export class Growth {
     return this.#weighing !== null;
   }
 
-  /** Why a shard that is over a mark does not split. Null: it is not over a mark, or a split is on its way. */
+  /** Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on its way. */
   get overload(): Overload | null {
-    const { role, sleepMark } = this.#parts.raft.state;
-    const isHot = this.#hotWindows >= windows && sleepMark === null;
+    const { role, sleepState } = this.#parts.raft.state;
+    const isHot = this.#hotWindows >= windows && sleepState === null;
     if (role.name !== "leader" || !(isHot || this.#isLarge)) return null;
-    const mark = isHot ? "load" : "storage";
-    if (!maySplit(this.#slots, this.#options.shardsMax)) return { mark, reason: "shards-max" };
+    const threshold = isHot ? "load" : "storage";
+    if (!maySplit(this.#slots, this.#options.shardsMax)) return { threshold, reason: "shards-max" };
     const isUneven = isHot ? this.#evenWindows === 0 : this.#unevenBytes > 0;
-    return isUneven ? { mark, reason: "uneven" } : null;
+    return isUneven ? { threshold, reason: "uneven" } : null;
   }
 
-  /** Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its mark. */
+  /** Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its threshold. */
   wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void {
     this.#writes += count;
     const incarnation = this.#hotWindows > 0 ? read() : null;
@@ -86,11 +86,12 @@ export class Growth {
   review(): boolean {
     const { raft, splits, host } = this.#parts;
     const { shardsMax, afterMs } = this.#options;
-    if (shardsMax === 1 || raft.state.sleepMark !== null) return false;
+    if (shardsMax === 1 || raft.state.sleepState !== null) return false;
     this.#endWindow();
-    const isOverMark = raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.mark / 2;
-    this.#largeSince = isOverMark ? (this.#largeSince ?? host.now()) : null;
-    if (!isOverMark) this.#unevenBytes = 0;
+    const isOverHalf =
+      raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.highWaterMark / 2;
+    this.#largeSince = isOverHalf ? (this.#largeSince ?? host.now()) : null;
+    if (!isOverHalf) this.#unevenBytes = 0;
     // Each attempt is billed. So the pause doubles with each further split in a row that was cancelled.
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
@@ -102,7 +103,7 @@ export class Growth {
     return mayBegin && (this.#evenWindows >= windows || (isUnweighed && this.#weigh()));
   }
 
-  /** A split was due and was refused. The marks count from now on, so that the next attempt does not come at once. */
+  /** A split was due and was refused. The times over a threshold start anew, so that the next attempt does not come at once. */
   refused(): void {
     this.#evenWindows = Math.min(1, this.#evenWindows);
     this.#largeSince = null;

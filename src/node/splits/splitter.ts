@@ -125,11 +125,11 @@ export class Splitter {
   /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#parts;
-    const { role, sleepMark, commitIndex } = raft.state;
+    const { role, sleepState, commitIndex } = raft.state;
     // A shard that was initialized asleep has logs to clear. Its alarm wakes it for that.
-    if (role.name !== "leader" || (sleepMark !== null && !isAlarm) || !this.isBusy) return;
+    if (role.name !== "leader" || (sleepState !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
-    if (sleepMark !== null) return;
+    if (sleepState !== null) return;
     const split = this.#open ?? splits.uncleared;
     const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
     if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;

@@ -7,8 +7,8 @@ import type {
   HardState,
   Index,
   LogReader,
-  SleepMark,
-  SnapshotMark,
+  SleepState,
+  SnapshotMetadata,
   Term,
 } from "../../core/raft/types.ts";
 
@@ -40,11 +40,11 @@ export interface Storage extends LogReader {
   markDamaged(reason: string): void;
   /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
   transaction<T>(body: () => T): T;
-  /** Writes the hard state, the sleep mark, the truncation, the snapshot and the entries, in that order. */
+  /** Writes the hard state, the sleep state, the truncation, the snapshot and the entries, in that order. */
   write(persist: Write): void;
   /**
-   * Removes dead rows up to the snapshot's mark: `rowsMax` of them or a few more. False: there may be more. Reads as of the
-   * mark or later give the same results as before.
+   * Removes dead rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be more. Reads as of the
+   * snapshot index or later give the same results as before.
    */
   removeDead(rowsMax: number): boolean;
   /**
@@ -98,17 +98,17 @@ export interface Boot {
   readonly phase: Phase;
   readonly hardState: HardState;
   /** Null for a node that is awake. */
-  readonly sleepMark: SleepMark | null;
-  /** The notes that were written with the sleep mark. */
+  readonly sleepState: SleepState | null;
+  /** The notes that were written with the sleep state. */
   readonly notes?: string;
   /** What the node has found wrong with its storage. It must take no part, and the other fields may be wrong too. */
   readonly damage?: string;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  readonly snapshot: SnapshotMark;
+  readonly snapshot: SnapshotMetadata;
 }
 
-/** The writes that consensus asks for, and the notes that the node keeps with a sleep mark. */
+/** The writes that consensus asks for, and the notes that the node keeps with a sleep state. */
 export interface Write extends Persist {
   readonly notes?: string;
 }

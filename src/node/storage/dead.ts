@@ -1,13 +1,13 @@
 import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
-import type { Index, SnapshotMark } from "../../core/raft/types.ts";
+import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
 import type { CompactedRows, Milestone, StateChange } from "./sqlite-dead.ts";
 
 /** What the steps of one `removeDeadRows` share. */
 interface Judgement {
   readonly rows: CompactedRows;
-  /** As of the snapshot's mark. */
+  /** As of the snapshot index. */
   readonly view: LogView;
   /** The rows up to here may have come in a snapshot, without rows that were dead at the sender. */
   readonly readableIndex: Index;
@@ -18,7 +18,7 @@ interface Judgement {
 }
 
 /**
- * Removes the rows that are dead as of the snapshot's mark. `view` is as of that mark too. These rows are dead:
+ * Removes the rows that are dead as of the snapshot index. `view` is as of that index too. These rows are dead:
  * - no-ops;
  * - configurations, states and documents that later ones replace (a batch that came with a state stays);
  * - batches that are in volumes;
@@ -33,7 +33,7 @@ export function removeDeadRows(
   rows: CompactedRows,
   view: LogView,
   judgedIndex: Index,
-  { index: upTo, readableIndex }: Pick<SnapshotMark, "index" | "readableIndex">,
+  { index: upTo, readableIndex }: Pick<SnapshotMetadata, "index" | "readableIndex">,
   rowsMax: number,
 ): Index {
   let room = rowsMax;

@@ -31,19 +31,19 @@ export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, last
 }
 
 /** A snapshot's rows have gaps, but come after the existing rows. */
-function lastAfterSnapshot({ mark, rows }: SnapshotWrite, lastIndex: number): number {
+function lastAfterSnapshot({ metadata, rows }: SnapshotWrite, lastIndex: number): number {
   let last = lastIndex;
   for (const row of rows) {
-    if (row.index <= last || row.index > mark.index)
+    if (row.index <= last || row.index > metadata.index)
       throw new StorageError(
         "misuse",
-        `row ${row.index} after ${last} of a snapshot to ${mark.index}`,
+        `row ${row.index} after ${last} of a snapshot to ${metadata.index}`,
         row.index,
       );
     last = row.index;
     assertFits(row);
   }
-  return Math.max(last, mark.index);
+  return Math.max(last, metadata.index);
 }
 
 /** The platform does not enforce its limit for a row everywhere, so it is checked here. */

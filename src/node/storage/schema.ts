@@ -4,7 +4,7 @@ import { firstValue, type Sql } from "./database.ts";
 /**
  * The node's own state.
  *
- * - `sleep_…` is the sleep mark; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
+ * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
  * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
  * - `is_removed` is 1 once the node knows that it was removed.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.

@@ -1,5 +1,5 @@
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
-import type { HardState, Index, NodeId, SleepMark, SnapshotMark } from "../../core/raft/types.ts";
+import type { HardState, Index, NodeId, SleepState, SnapshotMetadata } from "../../core/raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
 import { firstRow, type Sql } from "./database.ts";
 import {
@@ -75,19 +75,19 @@ export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: 
   updateNode(sql, { current_term: currentTerm, voted_for: votedFor, ...(isRemoved && { is_removed: 1 }) });
 }
 
-export function updateSleep(sql: Sql, sleep: SleepMark | "awake", notes: string | null): void {
-  const mark: Partial<SleepMark> = sleep === "awake" ? {} : sleep;
+export function updateSleep(sql: Sql, sleep: SleepState | "awake", notes: string | null): void {
+  const state: Partial<SleepState> = sleep === "awake" ? {} : sleep;
   updateNode(sql, {
-    sleep_term: mark.term ?? null,
-    sleep_leader: mark.leader ?? null,
-    sleep_index: mark.index ?? null,
-    sleep_round: mark.round ?? null,
-    sleep_absent: mark.absent?.join() ?? null,
+    sleep_term: state.term ?? null,
+    sleep_leader: state.leader ?? null,
+    sleep_index: state.index ?? null,
+    sleep_round: state.round ?? null,
+    sleep_absent: state.absent?.join() ?? null,
     sleep_notes: notes,
   });
 }
 
-export function updateSnapshot(sql: Sql, { index, term, readableIndex }: SnapshotMark): void {
+export function updateSnapshot(sql: Sql, { index, term, readableIndex }: SnapshotMetadata): void {
   updateNode(sql, { snapshot_index: index, snapshot_term: term, readable_index: readableIndex });
 }
 
@@ -99,9 +99,9 @@ export function readBoot(sql: Sql): Boot {
   const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
   const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
   const { lastIndex, lastTerm } = readEnd(sql, snapshot);
-  const sleepMark = sleepMarkInForce(row, lastIndex);
-  const noted = sleepMark !== null && notes !== null && { notes };
-  const boot = { identity, phase, hardState, sleepMark, snapshot, ...noted, lastIndex, lastTerm };
+  const sleepState = sleepStateInForce(row, lastIndex);
+  const noted = sleepState !== null && notes !== null && { notes };
+  const boot = { identity, phase, hardState, sleepState, snapshot, ...noted, lastIndex, lastTerm };
   if (row.damage !== null) return { ...boot, damage: row.damage };
   checked(row);
   checkEnd(sql, boot);
@@ -113,15 +113,15 @@ function damaged(message: string, index: Index | null = null): StorageError {
 }
 
 /**
- * The sleep mark, if it is still in force. Within a term, a log that has grown beyond the mark is never cut back to the mark,
- * because at the mark the node held the same log as its leader. An incomplete mark counts as none: a node that is awake by
+ * The sleep state, if it is still in force. Within a term, a log that has grown beyond its index is never cut back to that index,
+ * because there the node held the same log as its leader. An incomplete state counts as none: a node that is awake by
  * mistake loses at most an election timeout.
  */
-function sleepMarkInForce(row: NodeRow, lastIndex: Index): SleepMark | null {
+function sleepStateInForce(row: NodeRow, lastIndex: Index): SleepState | null {
   const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
   if (term !== row.current_term || index !== lastIndex || leader === null || round === null) return null;
-  const mark = { term, leader, index, round };
-  return row.sleep_absent ? { ...mark, absent: row.sleep_absent.split(",").map(Number) } : mark;
+  const sleep = { term, leader, index, round };
+  return row.sleep_absent ? { ...sleep, absent: row.sleep_absent.split(",").map(Number) } : sleep;
 }
 
 function parseJson<T>(json: string, what: string): T {
@@ -133,7 +133,7 @@ function parseJson<T>(json: string, what: string): T {
 }
 
 /** The last entry of the log. If its header is damaged, the term of the row before it counts. */
-function readEnd(sql: Sql, { index, term }: SnapshotMark): Pick<Boot, "lastIndex" | "lastTerm"> {
+function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastIndex" | "lastTerm"> {
   const query = `SELECT ${headerColumns} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
   const rows = rowsOf(sql, query, index);
   const [intact] = rows.filter(hasIntactHeader).map(toHeader);
@@ -144,10 +144,10 @@ function readEnd(sql: Sql, { index, term }: SnapshotMark): Pick<Boot, "lastIndex
  * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object starts often and its log
  * is long. So this checks only the newest rows, where a fault of the last writes would be. Readers and the scrubber check the rest.
  */
-function checkEnd(sql: Sql, { hardState, sleepMark, snapshot, lastIndex, lastTerm }: Boot): void {
+function checkEnd(sql: Sql, { hardState, sleepState, snapshot, lastIndex, lastTerm }: Boot): void {
   if (lastTerm > hardState.currentTerm)
     throw damaged(`the last entry is of term ${lastTerm}, after the current one, ${hardState.currentTerm}`);
-  const after = Math.max(snapshot.index, lastIndex - (sleepMark === null ? checkedRows : checkedRowsAsleep));
+  const after = Math.max(snapshot.index, lastIndex - (sleepState === null ? checkedRows : checkedRowsAsleep));
   const rows = readHeaders(sql, "WHERE idx > ? ORDER BY idx", after);
   const odd = rows.find(({ idx, term }, at) => {
     const before = rows[at - 1] ?? { idx: after, term: snapshot.term };

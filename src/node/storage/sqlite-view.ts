@@ -1,7 +1,14 @@
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { decodeLogState } from "../../core/log/state-codec.ts";
 import { type LogId, toSeq, type Volume } from "../../core/log/types.ts";
-import type { BatchMark, Document, Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
+import type {
+  BatchPosition,
+  Document,
+  Incarnation,
+  LogView,
+  ProducerBatch,
+  Tail,
+} from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
 import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
@@ -64,7 +71,7 @@ export class SqliteView implements LogView {
     return toTail(last);
   }
 
-  batchAt(log: LogId, seq: number): BatchMark | null {
+  batchAt(log: LogId, seq: number): BatchPosition | null {
     const before = `
       WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
     const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
@@ -73,7 +80,7 @@ export class SqliteView implements LogView {
     return { start, count, timestamp, bytes };
   }
 
-  #volumeAt(log: LogId, seq: number): BatchMark | null {
+  #volumeAt(log: LogId, seq: number): BatchPosition | null {
     const [volume] = this.volumes(log, seq, 1);
     if (volume === undefined || volume.from > seq) return null;
     const { from, until, timestamp, bytes } = volume;

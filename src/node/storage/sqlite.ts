@@ -3,7 +3,7 @@ import { STEP_PREFIX } from "../../core/log/splits.ts";
 import type { Document } from "../../core/log/view.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
-import { type Persist, voidsMark } from "../../core/raft/ready.ts";
+import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { type Boot, type RowOwner, type Storage, StorageError, type Write } from "./contract.ts";
 import { type Database, firstRow } from "./database.ts";
@@ -93,10 +93,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
     const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.sql));
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.sql, hardState);
-    if (sleep !== null && !voidsMark(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
+    if (sleep !== null && !voidsSleepState(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
     if (truncateFrom !== null) this.#truncate(truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
-    if (snapshot !== null) updateSnapshot(this.sql, snapshot.mark);
+    if (snapshot !== null) updateSnapshot(this.sql, snapshot.metadata);
     for (const entry of append) this.#insert(entry);
     this.#lastIndex = lastIndex;
   }

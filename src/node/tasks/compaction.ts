@@ -43,11 +43,11 @@ export class Compaction {
    * is almost full, so no tail is kept for slow followers.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
-    const { snapshot, lastIndex, sleepMark } = this.#raft.state;
+    const { snapshot, lastIndex, sleepState } = this.#raft.state;
     const isDue = now >= this.#lookAt || atOnce || isShort;
-    if (sleepMark !== null || !isDue) return;
+    if (sleepState !== null || !isDue) return;
     this.#lookAt = now + lookEveryMs;
-    // After half of a snapshot, dead rows stay until the mark reaches `readableIndex`.
+    // After half of a snapshot, dead rows stay until the snapshot index reaches `readableIndex`.
     const freeing = Math.max(
       snapshot.readableIndex,
       this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
@@ -100,7 +100,7 @@ export class Compaction {
   }
 
   /**
-   * Whether no dead rows are left up to the snapshot mark. A node with an incomplete snapshot can't tell which rows are dead: the
+   * Whether no dead rows are left up to the snapshot index. A node with an incomplete snapshot can't tell which rows are dead: the
    * missing rows may keep other rows alive, as a fork keeps the rows of its source.
    */
   get isClean(): boolean {
@@ -119,7 +119,7 @@ const parts = 8;
 export class Tail {
   readonly #partBytes: number;
   /** The last entry and the bytes of each whole part, oldest first. */
-  #marks: { readonly index: Index; readonly bytes: number }[] = [];
+  #checkpoints: { readonly index: Index; readonly bytes: number }[] = [];
   #open = 0;
 
   constructor(bytesMax: number) {
@@ -128,7 +128,7 @@ export class Tail {
 
   /** Bytes in whole parts. */
   get bytes(): number {
-    return this.#marks.reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#checkpoints.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Called with each write. Truncated entries still count, which does no harm. */
@@ -136,7 +136,7 @@ export class Tail {
     for (const { index, data } of append) {
       this.#open += data.byteLength;
       if (this.#open < this.#partBytes) continue;
-      this.#marks.push({ index, bytes: this.#open });
+      this.#checkpoints.push({ index, bytes: this.#open });
       this.#open = 0;
     }
   }
@@ -144,15 +144,15 @@ export class Tail {
   /** The last entry before the newest `bytesMax` bytes; 0 if there are fewer. */
   before(bytesMax: number): Index {
     let bytes = 0;
-    const at = this.#marks.findLastIndex((mark) => {
-      bytes += mark.bytes;
+    const at = this.#checkpoints.findLastIndex((checkpoint) => {
+      bytes += checkpoint.bytes;
       return bytes > bytesMax;
     });
-    return this.#marks[at]?.index ?? toIndex(0);
+    return this.#checkpoints[at]?.index ?? toIndex(0);
   }
 
   /** Forgets the entries up to `index`, which were compacted. */
   forget(index: Index): void {
-    this.#marks = this.#marks.filter((mark) => mark.index > index);
+    this.#checkpoints = this.#checkpoints.filter((checkpoint) => checkpoint.index > index);
   }
 }

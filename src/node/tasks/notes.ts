@@ -13,7 +13,7 @@ export interface Count extends Record<keyof Usage, number> {
 
 /**
  * What a leader knows as it falls asleep, and could only learn again by reading many rows. The notes are stored with its sleep
- * mark, so they cost no write, and they are valid exactly as long as that mark is. Every note is optional.
+ * state, so they cost no write, and they are valid exactly as long as that state is. Every note is optional.
  */
 export interface Notes {
   /** The last entry that the sweeper has checked, and the end of its pass. */
@@ -29,7 +29,7 @@ export interface Notes {
   readonly exhausted?: readonly NodeId[];
   /** The usage of tenants, by prefix. */
   readonly counts?: readonly (readonly [string, Count])[];
-  /** Since when the storage is over the mark for a split, and its size when a split would not have helped. */
+  /** Since when the storage is over the threshold for a split, and its size when a split would not have helped. */
   readonly large?: readonly [number, number];
   /** Whether the dispatcher has heard of all changes. */
   readonly isHeard?: boolean;

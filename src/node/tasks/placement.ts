@@ -40,8 +40,8 @@ export class Placement {
 
   /** Hands leadership over, if it is time. `wallNow` is ms since the epoch, on the wall clock. */
   review(now: number, wallNow: number): void {
-    const { role, sleepMark } = this.#raft.state;
-    if (role.name !== "leader" || sleepMark !== null) return;
+    const { role, sleepState } = this.#raft.state;
+    if (role.name !== "leader" || sleepState !== null) return;
     const to = this.#ofTerm(now).carrier(now);
     if (!this.followsWriters || to === null || !this.#isReady(to, now)) return;
     if (this.handOver(to, "writers", now, wallNow) !== "begun") return;

@@ -33,8 +33,8 @@ export class Replacer {
 
   /** Called at each alarm, and once more before the shard sleeps. A faulty member keeps its shard awake. */
   review(): void {
-    const { role, sleepMark, configuration, configurationIndex, commitIndex } = this.#parts.raft.state;
-    if (role.name !== "leader" || sleepMark !== null || configurationIndex > commitIndex) return;
+    const { role, sleepState, configuration, configurationIndex, commitIndex } = this.#parts.raft.state;
+    if (role.name !== "leader" || sleepState !== null || configurationIndex > commitIndex) return;
     const { learners, replacement } = configuration;
     if (learners.some((id) => role.peers.get(id)?.fault)) {
       // Such a learner never catches up, and its change would block all others.

@@ -30,14 +30,14 @@ export class Scrubber {
   constructor(parts: NodeParts, heartbeatMs: number) {
     this.#parts = parts;
     this.#everyMs = everyHeartbeats * heartbeatMs;
-    this.#hasSlept = parts.raft.state.sleepMark !== null;
+    this.#hasSlept = parts.raft.state.sleepState !== null;
   }
 
   /** Called in each cycle. A node that sleeps reads nothing. */
   review(): void {
-    const { sleepMark, commitIndex } = this.#parts.raft.state;
-    if (sleepMark !== null) this.#hasSlept = true;
-    if (sleepMark !== null || commitIndex === 0) return;
+    const { sleepState, commitIndex } = this.#parts.raft.state;
+    if (sleepState !== null) this.#hasSlept = true;
+    if (sleepState !== null || commitIndex === 0) return;
     const now = this.#parts.now();
     if (now < this.#dueAt) return;
     this.#dueAt = now + this.#everyMs;

@@ -27,7 +27,7 @@ export class StorageLimit {
   /** Measures the storage of this node. */
   readonly gauge: Gauge;
   /** At this size a storage takes no more records, bytes. */
-  readonly mark: number;
+  readonly highWaterMark: number;
   readonly #raft: Raft;
   readonly #reserveBytes: number;
   readonly #lastResort: LastResort | null;
@@ -45,7 +45,7 @@ export class StorageLimit {
     this.#exhausted = new Set(notes.exhausted);
     this.#raft = raft;
     this.#reserveBytes = Math.min(bytesMax * reserveShare, reserveBytesMax);
-    this.mark = bytesMax - this.#reserveBytes;
+    this.highWaterMark = bytesMax - this.#reserveBytes;
     this.#lastResort = ballast && new LastResort(ballast, this.#reserveBytes);
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
   }
@@ -91,7 +91,7 @@ export class StorageLimit {
 
   /** The size that an exhausted node reports, unless its real size is larger. */
   get #exhaustedBytes(): number {
-    return this.mark + 1;
+    return this.highWaterMark + 1;
   }
 
   /** Whether there is room for an entry of `bytes`. `logs` are the logs before the entry. */
@@ -99,7 +99,8 @@ export class StorageLimit {
     if (makesRoom(entry)) return true;
     const after = this.#usedBytes + bytes;
     // A consumer's position, a fencing token or a close replaces an older row, which is removed soon.
-    if (after > this.#limit && !isGrowth(entry, logs)) return after <= this.mark + this.#reserveBytes / 2;
+    if (after > this.#limit && !isGrowth(entry, logs))
+      return after <= this.highWaterMark + this.#reserveBytes / 2;
     this.#isFull = after > this.#limit;
     return !this.#isFull;
   }
@@ -111,12 +112,12 @@ export class StorageLimit {
 
   /** Whether this node is close to refusing records. */
   get isShort(): boolean {
-    return this.bytes > this.mark - this.#reserveBytes;
+    return this.bytes > this.highWaterMark - this.#reserveBytes;
   }
 
   /** The size at which records are refused. A full storage stays full until it has room for more than one batch. */
   get #limit(): number {
-    return this.mark - (this.#isFull ? this.#reserveBytes / 8 : 0);
+    return this.highWaterMark - (this.#isFull ? this.#reserveBytes / 8 : 0);
   }
 
   get #usedBytes(): number {

@@ -41,8 +41,8 @@ export class Sweeper {
    * with peers already has an alarm for its heartbeats.
    */
   get reviewAt(): number | null {
-    const { role, sleepMark } = this.#raft.state;
-    return role.name === "leader" && role.peers.size === 0 && sleepMark === null ? this.#dueAt : null;
+    const { role, sleepState } = this.#raft.state;
+    return role.name === "leader" && role.peers.size === 0 && sleepState === null ? this.#dueAt : null;
   }
 
   /**
@@ -50,8 +50,8 @@ export class Sweeper {
    * more. `now` is on the clock of consensus, `wallNow` in ms since the epoch.
    */
   review(now: number, wallNow: number, write: (entry: LogEntry) => boolean): void {
-    const { role, lastIndex, sleepMark } = this.#raft.state;
-    if (role.name !== "leader" || sleepMark !== null || now < this.#dueAt) return;
+    const { role, lastIndex, sleepState } = this.#raft.state;
+    if (role.name !== "leader" || sleepState !== null || now < this.#dueAt) return;
     this.#dueAt = now + intervalMs;
     if (this.#lastIndex >= this.#passEnd) this.#begin(lastIndex);
     const { changed, turns: logsMax } = this.#looks.next(lastIndex);

@@ -201,8 +201,8 @@ export interface WriterOptions {
 export interface SplitOptions {
   /** A shard does not split by itself if the cluster could then have more shards than this. 1: it never does. */
   readonly shardsMax: number;
-  /** The mark of load. */
+  /** The load threshold. */
   readonly writesPerSecond: number;
-  /** How long load or storage must be over its mark, ms. A split that makes no progress for this long is cancelled. */
+  /** How long load or storage must be over its threshold, ms. A split that makes no progress for this long is cancelled. */
   readonly afterMs: number;
 }

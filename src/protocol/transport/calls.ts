@@ -183,14 +183,14 @@ export function askBootstrapRecord(
 
 /**
  * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or holds a bootstrap record. Null: it knows
- * of no cluster. Such an object stores `mark`, if there is one, and never becomes a node. Throws `TransportError`.
+ * of no cluster. Such an object stores `pin`, if there is one, and never becomes a node. Throws `TransportError`.
  */
 export function jurisdictionAt(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  mark: string | null,
+  pin: string | null,
 ): Promise<string | null> {
-  return control(nodes, address, paths.jurisdiction, { mark });
+  return control(nodes, address, paths.jurisdiction, { pin });
 }
 
 /**

@@ -42,7 +42,7 @@ export interface Status {
   readonly damage?: string;
   /** Absent: no split is under way. */
   readonly split?: SplitStatus;
-  /** Only a leader reports it. Absent: the shard is over no mark, or will split. */
+  /** Only a leader reports it. Absent: the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
@@ -61,9 +61,9 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   readonly waitsFor: readonly NodeId[];
 }
 
-/** Why a shard does not split by itself, although its load or its storage is over the mark. */
+/** Why a shard does not split by itself, although its load or its storage is over the threshold. */
 export interface Overload {
-  readonly mark: "load" | "storage";
+  readonly threshold: "load" | "storage";
   /** `uneven`: one half of the slots has most of it, as with one busy log. `shards-max`: the shard is as small as it may get. */
   readonly reason: "uneven" | "shards-max";
 }

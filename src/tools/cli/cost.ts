@@ -44,7 +44,7 @@ interface Rates {
   readonly calls: number;
 }
 
-/** The rates if each append wakes the cluster. Each node writes a mark when it falls asleep again. */
+/** The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again. */
 function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
   // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.

@@ -55,7 +55,7 @@ export class LeaseWorker {
       this.#scene.moves[at] = { ...move, isOpen };
     });
     if (moved === null) return;
-    this.#scene.marks.count("consumer moved");
+    this.#scene.coverage.count("consumer moved");
     this.#scene.moves[at] = { ...move, version: moved.version, isOpen: false };
   }
 

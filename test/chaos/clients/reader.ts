@@ -17,7 +17,7 @@ export async function readTails(scene: Scene, { name, log, thinkMsMax }: ReaderP
       return null;
     });
     if (tail === null) continue;
-    scene.marks.count("linearizable read");
+    scene.coverage.count("linearizable read");
     scene.reads.push({ reader: name, log: log.name, tail, beganMs, endedMs: scene.now() });
   }
 }

@@ -26,5 +26,5 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
 }
 
 /** If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is written then. */
-const isMisdated = ({ marks }: Scene, { status, text }: Answer): boolean =>
-  status === 409 && text.includes("/problems/overtaken") && marks.counts.has("shift the clock");
+const isMisdated = ({ coverage }: Scene, { status, text }: Answer): boolean =>
+  status === 409 && text.includes("/problems/overtaken") && coverage.counts.has("shift the clock");

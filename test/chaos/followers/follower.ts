@@ -52,7 +52,7 @@ export class Follower implements Notes {
     const line = await this.#scene.lineOf(this.#plan.name);
     const connect = forms[this.#plan.form](this.#plan, this);
     while (!this.follow.isEnded && !over.aborted) {
-      this.#scene.marks.count(`connection (${this.#plan.form})`);
+      this.#scene.coverage.count(`connection (${this.#plan.form})`);
       await this.#connect(connect, line.url);
       await setTimeout(retryMs);
     }

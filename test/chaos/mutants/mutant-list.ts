@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the scrubber checks no row",
     file: "src/node/tasks/scrubber.ts",
-    original: "if (sleepMark !== null || commitIndex === 0) return;",
+    original: "if (sleepState !== null || commitIndex === 0) return;",
     fault: "return;",
   },
   {

@@ -45,7 +45,7 @@ export class Webhook {
   #fail(generation: number, streams: readonly ToldStream[]): Reaction | null {
     this.#failures += 1;
     const how = this.#random.pick(["fails", "hangs", "dies", "dies, done"] as const);
-    this.#scene.marks.count(`webhook ${how}`);
+    this.#scene.coverage.count(`webhook ${how}`);
     this.#subscription.say(`the webhook ${how}`);
     switch (how) {
       case "fails":

@@ -45,8 +45,8 @@ export function strike(scene: Scene, fault: Omit<FaultPlan, "at">, into?: string
   scene.say(
     () => `*** ${fault.kind} (${fault.place}) in shard ${fault.shard ?? 0} after ${scene.settled} batches`,
   );
-  scene.marks.count(fault.kind);
-  if (fault.shard !== undefined) scene.marks.count(`fault in shard ${fault.shard}`);
+  scene.coverage.count(fault.kind);
+  if (fault.shard !== undefined) scene.coverage.count(`fault in shard ${fault.shard}`);
   scene.struckMs.push(scene.now());
   return cause(scene, fault, into);
 }
@@ -146,7 +146,7 @@ const statusIn = ({ cluster }: Scene, shard: string) => statusOf(cluster.url, sh
 async function whileAsleep(scene: Scene, shard: string, act: () => Promise<void>): Promise<void> {
   scene.isLull = true;
   const isAsleep = async () => (await statusIn(scene, shard)).asleep;
-  if (await until(isAsleep, asleepMs)) scene.marks.count("cluster asleep");
+  if (await until(isAsleep, asleepMs)) scene.coverage.count("cluster asleep");
   await act();
   scene.isLull = false;
 }
@@ -191,5 +191,5 @@ async function disturb(scene: Scene, network: Network): Promise<void> {
   await setTimeout(disturbedMs);
   const troubles = await ask(scene, "PUT", "/chaos/network", { cuts: [], trouble: 0 });
   for (const [trouble, count] of Object.entries((troubles ?? {}) as Partial<Troubles>))
-    if (count > 0) scene.marks.count(`calls ${trouble}`, count);
+    if (count > 0) scene.coverage.count(`calls ${trouble}`, count);
 }

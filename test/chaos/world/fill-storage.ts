@@ -18,7 +18,7 @@ export async function fillStorage(scene: Scene): Promise<void> {
   if (scene.cluster.splits) {
     const shard = await shardWith(scene.cluster.url, slotOf(name));
     const isSplit = (await splitByHand(scene, shard)) !== null && (await untilSplit(scene, shard));
-    if (isSplit) scene.marks.count("full shard split");
+    if (isSplit) scene.coverage.count("full shard split");
   }
   await untilAnswered(scene, url, { method: "DELETE" });
 }

@@ -43,7 +43,7 @@ export async function readLogs(scene: Scene): Promise<FinalLogs> {
   for (const log of scene.plan.logs) {
     logs.set(log.name, await readLog(urlOf(scene, log)));
     const { archived = 0 } = await untilServed<{ readonly archived?: number }>(urlOf(scene, log));
-    if (archived > 0) scene.marks.count("log with archived records");
+    if (archived > 0) scene.coverage.count("log with archived records");
   }
   return logs;
 }

@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { refusalNotice } from "../../../src/tools/strict/rules.ts";
 import { Random } from "../../simulation/world/random.ts";
-import { Marks, Trace } from "../../simulation/world/trace.ts";
+import { Coverage, Trace } from "../../simulation/world/trace.ts";
 import {
   type Append,
   type Attempt,
@@ -35,7 +35,7 @@ export class Scene {
   readonly plan: Plan;
   readonly cluster: ChaosCluster;
   readonly trace = new Trace(true);
-  readonly marks = new Marks();
+  readonly coverage = new Coverage();
   readonly appends: Append[] = [];
   readonly follows: Follow[] = [];
   readonly reads: Read[] = [];
@@ -70,9 +70,9 @@ export class Scene {
       this.say(() => `the Worker: ${message}`);
       if (message.startsWith(refusalNotice)) this.faults.push(message);
       const [, fault] = /says "(.+)": node \d+ replaces it/.exec(message) ?? [];
-      if (fault !== undefined) this.marks.count(`replaced by the cluster: ${fault}`);
+      if (fault !== undefined) this.coverage.count(`replaced by the cluster: ${fault}`);
       // The runtime starts again by itself.
-      if (message.startsWith("*** Fatal")) this.marks.count("the runtime broke");
+      if (message.startsWith("*** Fatal")) this.coverage.count("the runtime broke");
     };
   }
 
@@ -139,7 +139,7 @@ export class Scene {
     const known = this.#lines.get(client);
     if (known !== undefined) return known;
     const onCut = (): void => {
-      this.marks.count("line cut");
+      this.coverage.count("line cut");
       this.say(() => `${client}: its line is cut`);
     };
     const address = () => (this.cluster.isRunning ? this.cluster.url : null);

@@ -43,7 +43,7 @@ export async function besideSplit(
     const split = underLoad(scene, shard, () => untilSplit(scene, shard));
     const due = after(SPLIT_AFTER_MS).then(release);
     const [isSplit] = await Promise.all([split, due.then(() => after(leadMs)).then(() => strike())]);
-    if (isSplit) scene.marks.count("split by load");
+    if (isSplit) scene.coverage.count("split by load");
     return;
   }
   release();
@@ -63,7 +63,7 @@ export async function splitByHand(scene: Scene, { id }: Shard): Promise<string |
     into = (answer as { readonly into?: string } | null)?.into ?? null;
     return into !== null;
   };
-  scene.marks.count((await until(isPlanned, refusedMs, pollMs)) ? "split by hand" : "split refused");
+  scene.coverage.count((await until(isPlanned, refusedMs, pollMs)) ? "split by hand" : "split refused");
   return into;
 }
 

@@ -203,12 +203,12 @@ describe("the health of a shard that splits, or needs to", () => {
     [
       "warning",
       /would not help: one busy log/,
-      status(three, { overload: { mark: "load", reason: "uneven" } }),
+      status(three, { overload: { threshold: "load", reason: "uneven" } }),
     ],
     [
       "warning",
       /storage is used, and it is too small to split/,
-      status(three, { overload: { mark: "storage", reason: "shards-max" } }),
+      status(three, { overload: { threshold: "storage", reason: "shards-max" } }),
     ],
     [
       "warning",

@@ -84,6 +84,8 @@ export function compact(storage: Storage): void {
   const index = lastIndex(storage);
   const before = storage.load()?.snapshot.index ?? 0;
   if (index > before)
-    storage.write(persist({ snapshot: { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] } }));
+    storage.write(
+      persist({ snapshot: { metadata: { index, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
+    );
   while (!storage.removeDead(100));
 }

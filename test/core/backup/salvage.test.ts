@@ -264,8 +264,8 @@ describe("a salvage of one shard", () => {
     scene.wipe("main", 1, 2);
     const { storage } = scene.fleet.host("main/3");
     const { lastIndex = 0, lastTerm: term = 0 } = storage.load() ?? {};
-    const mark = { index: toIndex(lastIndex + 5), term, readableIndex: toIndex(lastIndex + 9) };
-    storage.write(persist({ snapshot: { mark, rows: [] } }));
+    const metadata = { index: toIndex(lastIndex + 5), term, readableIndex: toIndex(lastIndex + 9) };
+    storage.write(persist({ snapshot: { metadata, rows: [] } }));
     scene.fleet.restart("main/3");
     expect(await scene.salvage()).toMatchObject({
       logs: all,

@@ -66,13 +66,13 @@ describe("a leader counts its own entry once it is durable", () => {
     const leader = cluster.elect(1);
     leader.holdWrites = true;
     leader.propose("x");
-    const mark = leader.raft.mark();
+    const position = leader.raft.writePosition();
     leader.letOut();
     cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
     cluster.deliver(...cluster.take("AppendEntriesAccepted"));
     expect(leader.progressOf(2).matchIndex).toBe(2);
     expect(leader.state.commitIndex).toBe(1);
-    leader.reportDurable(mark);
+    leader.reportDurable(position);
     expect(leader.state.commitIndex).toBe(2);
   });
 
@@ -91,12 +91,12 @@ describe("a leader counts its own entry once it is durable", () => {
     const leader = cluster.elect(1);
     leader.holdWrites = true;
     leader.propose("x");
-    const mark = leader.raft.mark();
+    const position = leader.raft.writePosition();
     leader.propose("y");
     leader.letOut();
     cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
     cluster.deliver(...cluster.take("AppendEntriesAccepted"));
-    leader.reportDurable(mark);
+    leader.reportDurable(position);
     expect(leader.state.commitIndex).toBe(2);
   });
 });
@@ -108,7 +108,7 @@ describe("late completions", () => {
     const node = cluster.elect(1);
     node.propose("lost", "lost too");
     cluster.loseAll();
-    const late = node.raft.mark();
+    const late = node.raft.writePosition();
     cluster.stepDown(node);
     cluster.partition([2, 3]);
     cluster.elect(3);
@@ -156,7 +156,7 @@ describe("late completions", () => {
       cluster.campaign(1);
       node.sync();
       node.step(between(2, 1).in(term).preVoteResponse(true));
-      return node.raft.mark();
+      return node.raft.writePosition();
     };
     node.holdWrites = true;
     const first = candidacy(1);

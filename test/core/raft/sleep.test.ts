@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { initialConfiguration } from "../../../src/core/raft/configuration.ts";
 import type { AppendEntries, Message } from "../../../src/core/raft/messages.ts";
 import { disturbs } from "../../../src/core/raft/sleep.ts";
-import { type SleepMark, toIndex } from "../../../src/core/raft/types.ts";
+import { type SleepState, toIndex } from "../../../src/core/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
 import { Disk, imageOf } from "./harness/disk.ts";
 import { between } from "./harness/messages.ts";
@@ -35,9 +35,9 @@ function layingToRest(cluster = atWork()): Cluster {
   return cluster;
 }
 
-const isAsleep = (node: TestNode): boolean => node.state.sleepMark !== null;
+const isAsleep = (node: TestNode): boolean => node.state.sleepState !== null;
 const whoSleeps = (cluster: Cluster) => cluster.nodes.filter(isAsleep).map(({ id }) => id);
-const markOf = (node: TestNode): SleepMark | null => node.durable.sleepMark;
+const sleepOf = (node: TestNode): SleepState | null => node.durable.sleepState;
 const writesOf = (cluster: Cluster) => cluster.nodes.map(({ writes }) => writes.length);
 
 /** Asks the leader for an entry. */
@@ -73,7 +73,7 @@ describe("a cluster without work falls asleep", () => {
       expect(state).toMatchObject({
         lastIndex: 2,
         commitIndex: 2,
-        sleepMark: { term: 1, leader: 1, index: 2 },
+        sleepState: { term: 1, leader: 1, index: 2 },
       });
     }
   });
@@ -85,7 +85,7 @@ describe("a cluster without work falls asleep", () => {
     cluster.pass(sleepAfterMs);
     expect(isAsleep(node)).toBe(true);
     work(node);
-    expect(node.state).toMatchObject({ sleepMark: null, commitIndex: 2 });
+    expect(node.state).toMatchObject({ sleepState: null, commitIndex: 2 });
   });
 
   test("the leader last, once all have answered that they sleep", () => {
@@ -98,7 +98,7 @@ describe("a cluster without work falls asleep", () => {
     expect(whoSleeps(cluster)).toEqual([1, 2, 3]);
   });
 
-  test("a follower answers so once its mark is durable", () => {
+  test("a follower answers so once its sleep state is durable", () => {
     const cluster = layingToRest();
     const follower = cluster.node(2);
     follower.holdWrites = true;
@@ -144,8 +144,8 @@ describe("a cluster sleeps without a member", () => {
     cluster.partition([1, 2]);
     cluster.node(1).need();
     cluster.pass(10 * electionTimeoutMs);
-    expect(markOf(cluster.node(1))).toMatchObject({ index: 3, absent: [3] });
-    expect(markOf(cluster.node(2))).toMatchObject({ index: 3 });
+    expect(sleepOf(cluster.node(1))).toMatchObject({ index: 3, absent: [3] });
+    expect(sleepOf(cluster.node(2))).toMatchObject({ index: 3 });
     return cluster;
   }
 
@@ -162,7 +162,7 @@ describe("a cluster sleeps without a member", () => {
     for (const node of cluster.nodes) node.restart();
     work(cluster.node(1));
     cluster.run();
-    expect(markOf(cluster.node(1))).toMatchObject({ index: 4, absent: [3] });
+    expect(sleepOf(cluster.node(1))).toMatchObject({ index: 4, absent: [3] });
   });
 
   test.each([
@@ -173,7 +173,7 @@ describe("a cluster sleeps without a member", () => {
     cluster.node(1).restart();
     cluster.heal();
     cluster.pass(timeouts * electionTimeoutMs);
-    for (const node of cluster.nodes) expect(markOf(node)).toMatchObject({ term: 1, index: 3 });
+    for (const node of cluster.nodes) expect(sleepOf(node)).toMatchObject({ term: 1, index: 3 });
     expect(cluster.nodes.map(({ raft }) => raft.wakeAt())).toEqual([null, null, null]);
   });
 
@@ -201,7 +201,7 @@ describe("a cluster sleeps without a member", () => {
     cluster.node(2).crash();
     work(cluster.node(1));
     cluster.pass(20 * electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, sleepMark: null });
+    expect(cluster.node(1).state).toMatchObject({ commitIndex: 3, sleepState: null });
   });
 
   test("a leader that dies asleep is replaced at the next request", () => {
@@ -210,7 +210,7 @@ describe("a cluster sleeps without a member", () => {
     cluster.heal();
     cluster.node(2).need();
     cluster.pass(10 * electionTimeoutMs);
-    expect(markOf(cluster.node(2))).toMatchObject({ term: 2, leader: 2, absent: [1] });
+    expect(sleepOf(cluster.node(2))).toMatchObject({ term: 2, leader: 2, absent: [1] });
     expect(cluster.node(3).terms).toEqual(cluster.node(2).terms);
   });
 });
@@ -227,7 +227,7 @@ describe("a cluster stays awake", () => {
     const cluster = atWork({ options: { checkQuorum: false } });
     cluster.partition();
     cluster.pass(20 * cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ sleepMark: null, lastIndex: 2 });
+    expect(cluster.node(1).state).toMatchObject({ sleepState: null, lastIndex: 2 });
   });
 
   test("while its members change, even if a learner takes longer than the time to sleep", () => {
@@ -384,8 +384,8 @@ describe("a sleeping cluster wakes", () => {
   test("a sleeping leader follows a newer term", () => {
     const cluster = asleep();
     cluster.node(1).step(between(2, 1).in(5).append({}));
-    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, sleepMark: null, leader: 2 });
-    expect(markOf(cluster.node(1))).toBeNull();
+    expect(cluster.node(1).state).toMatchObject({ currentTerm: 5, sleepState: null, leader: 2 });
+    expect(sleepOf(cluster.node(1))).toBeNull();
   });
 });
 
@@ -413,7 +413,7 @@ describe("late and repeated messages", () => {
   }
 
   test("a node that a late heartbeat put to sleep wakes for rows that it lacks, and not for others", () => {
-    const mark = { term: 3, leader: 3, index: toIndex(35), round: 15 };
+    const sleep = { term: 3, leader: 3, index: toIndex(35), round: 15 };
     const chunk = (lastIndex: number): Message => ({
       ...{
         type: "InstallSnapshot",
@@ -425,7 +425,7 @@ describe("late and repeated messages", () => {
       ...{ prevIndex: toIndex(34), lastIndex: toIndex(lastIndex), lastTerm: 3, snapshotIndex: toIndex(36) },
       ...{ entries: [], checksum: 0 },
     });
-    expect([35, 36].map((lastIndex) => disturbs(mark, chunk(lastIndex)))).toEqual([false, true]);
+    expect([35, 36].map((lastIndex) => disturbs(sleep, chunk(lastIndex)))).toEqual([false, true]);
   });
 
   test("an old heartbeat puts no node to sleep that holds more by now", () => {
@@ -506,7 +506,7 @@ describe("a restart of a sleeping node", () => {
     expect(cluster.node(2).writes.at(-1)).toMatchObject({ sleep: { index: 2 } });
   });
 
-  test("earlier answers never confirm a later read, because rounds continue above the mark", () => {
+  test("earlier answers never confirm a later read, because rounds continue above the stored round", () => {
     const cluster = atWork();
     const leader = cluster.node(1);
     for (let reads = 0; reads < 3; reads++) {
@@ -537,12 +537,12 @@ describe("a restart of a sleeping node", () => {
     cluster.node(1).restart();
     expect(isAsleep(cluster.node(1))).toBe(true);
     cluster.pass(cluster.options.electionTimeoutMs);
-    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, sleepMark: null });
+    expect(cluster.node(1).state).toMatchObject({ leader: 2, currentTerm: 2, sleepState: null });
   });
 });
 
 describe("leadership is not resumed once anything was sent", () => {
-  test("the mark is cleared, durably, before the first message leaves", () => {
+  test("the sleep state is cleared, durably, before the first message leaves", () => {
     const cluster = asleep();
     const leader = cluster.node(1);
     const sent = cluster.sent.length;
@@ -550,7 +550,7 @@ describe("leadership is not resumed once anything was sent", () => {
     work(leader);
     expect(cluster.sent).toHaveLength(sent);
     leader.letOut();
-    expect(markOf(leader)).toBeNull();
+    expect(sleepOf(leader)).toBeNull();
     expect(cluster.sent.length).toBeGreaterThan(sent);
     leader.restart();
     expect(leader.role).toBe("follower");
@@ -574,17 +574,17 @@ describe("leadership is not resumed once anything was sent", () => {
     ]);
   });
 
-  test.each<readonly [string, Partial<SleepMark>]>([
+  test.each<readonly [string, Partial<SleepState>]>([
     ["another term", { term: 3 }],
     ["a shorter log", { index: toIndex(2) }],
     ["a longer log", { index: toIndex(4) }],
-  ])("a mark of %s is ignored", (_, wrong) => {
-    const sleepMark = { term: 4, leader: 1, index: toIndex(3), round: 9, ...wrong };
-    const disk = new Disk({ ...imageOf([1, 4, 4], 4, 1), sleepMark });
+  ])("a sleep state of %s is ignored", (_, wrong) => {
+    const sleepState = { term: 4, leader: 1, index: toIndex(3), round: 9, ...wrong };
+    const disk = new Disk({ ...imageOf([1, 4, 4], 4, 1), sleepState });
     const options = { ...defaults, sleepAfterMs };
     const configuration = initialConfiguration(["weur", "weur", "weur"]);
     const raft = disk.boot({ id: 1, options, configuration, random: () => 0 }, 0);
-    expect(raft.state).toMatchObject({ role: { name: "follower" }, sleepMark: null, commitIndex: 0 });
+    expect(raft.state).toMatchObject({ role: { name: "follower" }, sleepState: null, commitIndex: 0 });
     expect(raft.wakeAt()).not.toBeNull();
   });
 });

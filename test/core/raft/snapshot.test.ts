@@ -174,7 +174,7 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
     expect(node.terms).toEqual([1, 1, 1, 3]);
     expect(node.writes.at(-1)).toMatchObject({
       truncateFrom: 3,
-      snapshot: { mark: { index: 4, term: 3 }, rows: [{ index: 3 }, { index: 4 }] },
+      snapshot: { metadata: { index: 4, term: 3 }, rows: [{ index: 3 }, { index: 4 }] },
     });
     expect(node.state).toMatchObject({ lastIndex: 4, lastTerm: 3, commitIndex: 4 });
   });
@@ -359,7 +359,7 @@ describe("a new leader completes a snapshot that the old one began", () => {
     expect(cluster.sent.some(({ type, from }) => type === "InstallSnapshot" && from === 3)).toBe(false);
   });
 
-  test("and the follower, once it leads, says that its own snapshot lacks what was dead at the old mark", () => {
+  test("and the follower, once it leads, says that its own snapshot lacks what was dead at the old snapshot index", () => {
     const { cluster, peer } = taken(1);
     cluster.run();
     cluster.heartbeat();

@@ -26,7 +26,7 @@ export function compactionContract(withStorage: WithStorage): void {
   const create = createCommand("a");
   const remove = { kind: "delete", name: "a" } as const;
 
-  it("the mark moves, and is loaded again", () =>
+  it("the snapshot index moves, and is loaded again", () =>
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a"), appendTo("a")]);
       compactTo(storage, 2);
@@ -37,7 +37,7 @@ export function compactionContract(withStorage: WithStorage): void {
       expect(indexes(storage)).toEqual([1, 2, 3]);
     }));
 
-  it("no-ops and older configurations are removed, up to the mark", () =>
+  it("no-ops and older configurations are removed, up to the snapshot index", () =>
     withStorage((storage) => {
       const configurations = [configuration(2, [1, 2, 3]), configuration(3, [1, 2]), configuration(5, [1])];
       const [first, second, third] = configurations as [Entry, Entry, Entry];
@@ -84,7 +84,7 @@ export function compactionContract(withStorage: WithStorage): void {
       expect(storage.names({ prefix: "", after: null, limit: 9, upTo: everything })).toEqual(["a"]);
     }));
 
-  it("a deletion after the mark removes nothing yet", () =>
+  it("a deletion after the snapshot index removes nothing yet", () =>
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a"), remove, createCommand("b")]);
       compactTo(storage, 2);
@@ -147,8 +147,8 @@ export function compactionContract(withStorage: WithStorage): void {
       run(begun(storage), [create, appendTo("a"), remove, create]);
       const fenced = command(5, changedLog("a", toIndex(4), 1));
       storage.write(persist({ truncateFrom: toIndex(4) }));
-      const mark = { index: toIndex(5), term: 1, readableIndex: toIndex(5) };
-      storage.write(persist({ snapshot: { mark, rows: [fenced] } }));
+      const metadata = { index: toIndex(5), term: 1, readableIndex: toIndex(5) };
+      storage.write(persist({ snapshot: { metadata, rows: [fenced] } }));
       storage.removeDead(100);
       expect(indexes(storage)).toEqual([5]);
     }));
@@ -233,8 +233,8 @@ export function compactionContract(withStorage: WithStorage): void {
       run(begun(storage), [create, ...appends, ...trims, { kind: "trim", name: "b", before: 3 }, fence("b")]);
       const rows = storage.entries(toIndex(7), toIndex(9), 10_000).filter(({ index }) => index !== 8);
       storage.write(persist({ truncateFrom: toIndex(6) }));
-      const mark = { index: toIndex(9), term: 1, readableIndex: toIndex(9) };
-      storage.write(persist({ snapshot: { mark, rows } }));
+      const metadata = { index: toIndex(9), term: 1, readableIndex: toIndex(9) };
+      storage.write(persist({ snapshot: { metadata, rows } }));
       removeAllDead(storage, rowsMax);
       expect(indexes(storage)).toEqual([7, 9]);
     }),
@@ -249,27 +249,27 @@ export function compactionContract(withStorage: WithStorage): void {
         run(begun(storage), [create, appendTo("a"), document, appendTo("a"), remove, create, appendTo("a")]);
         const rows = storage.entries(toIndex(2), toIndex(7), 10_000);
         storage.write(persist({ truncateFrom: toIndex(1) }));
-        const mark = { term: 1, readableIndex: toIndex(6) };
+        const metadata = { term: 1, readableIndex: toIndex(6) };
         storage.write(
-          persist({ snapshot: { mark: { ...mark, index: toIndex(4) }, rows: rows.slice(0, 3) } }),
+          persist({ snapshot: { metadata: { ...metadata, index: toIndex(4) }, rows: rows.slice(0, 3) } }),
         );
         storage.write(
-          persist({ snapshot: { mark: { ...mark, index: toIndex(6) }, rows: rows.slice(4, 5) } }),
+          persist({ snapshot: { metadata: { ...metadata, index: toIndex(6) }, rows: rows.slice(4, 5) } }),
         );
         storage.write(persist({ append: rows.slice(5) }));
-        storage.write(persist({ snapshot: { mark: { ...mark, index: toIndex(7) }, rows: [] } }));
+        storage.write(persist({ snapshot: { metadata: { ...metadata, index: toIndex(7) }, rows: [] } }));
         removeAllDead(storage, rowsMax);
         expect(indexes(storage)).toEqual([6, 7]);
       }),
   );
 
-  it("rows of a snapshot have gaps, and the log ends at its mark", () =>
+  it("rows of a snapshot have gaps, and the log ends at its index", () =>
     withStorage((storage) => {
       begun(storage, 3).write(persist({ append: [noop(1), noop(2)] }));
       const made = command(4, madeLog("a", 0, 5), 2);
-      const mark = { index: toIndex(6), term: 2, readableIndex: toIndex(9) };
-      storage.write(persist({ truncateFrom: toIndex(2), snapshot: { mark, rows: [made] } }));
-      expect(storage.load()).toMatchObject({ lastIndex: 6, lastTerm: 2, snapshot: mark });
+      const metadata = { index: toIndex(6), term: 2, readableIndex: toIndex(9) };
+      storage.write(persist({ truncateFrom: toIndex(2), snapshot: { metadata, rows: [made] } }));
+      expect(storage.load()).toMatchObject({ lastIndex: 6, lastTerm: 2, snapshot: metadata });
       expect(indexes(storage)).toEqual([1, 4]);
       storage.write(persist({ append: [noop(7, 3)] }));
       expect(storage.load()).toMatchObject({ lastIndex: 7, lastTerm: 3 });
@@ -279,8 +279,8 @@ export function compactionContract(withStorage: WithStorage): void {
 
   it("an incarnation may lack its first row after a snapshot, and is removed later like any other", () =>
     withStorage((storage) => {
-      const mark = { index: toIndex(2), term: 1, readableIndex: toIndex(5) };
-      begun(storage).write(persist({ snapshot: { mark, rows: [] } }));
+      const metadata = { index: toIndex(2), term: 1, readableIndex: toIndex(5) };
+      begun(storage).write(persist({ snapshot: { metadata, rows: [] } }));
       const log = toIndex(1);
       const ended = command(3, deletedLog("a", log, 2, 5));
       const made = command(4, madeLog("a", 2, 6));
@@ -303,12 +303,12 @@ export function compactionContract(withStorage: WithStorage): void {
       expect(storage.rows(toIndex(5), everything, 9, 9)).toEqual([]);
     }));
 
-  it("rows that overlap the log, or lie after the mark, are refused, and nothing is written", () =>
+  it("rows that overlap the log, or lie after the snapshot index, are refused, and nothing is written", () =>
     withStorage((storage) => {
       begun(storage).write(persist({ append: [noop(1)] }));
-      const mark = { index: toIndex(3), term: 1, readableIndex: toIndex(3) };
+      const metadata = { index: toIndex(3), term: 1, readableIndex: toIndex(3) };
       for (const row of [noop(1), noop(4)])
-        expect(() => storage.write(persist({ snapshot: { mark, rows: [row] } }))).toThrow(
+        expect(() => storage.write(persist({ snapshot: { metadata, rows: [row] } }))).toThrow(
           "of a snapshot to 3",
         );
       expect(storage.load()).toMatchObject({ lastIndex: 1, snapshot: { index: 0 } });
@@ -321,8 +321,8 @@ function removeAllDead(storage: Storage, rowsMax: number): void {
 
 function compactTo(storage: Storage, index: number): void {
   const term = storage.term(toIndex(index)) ?? 0;
-  const mark = { index: toIndex(index), term, readableIndex: toIndex(0) };
-  storage.write(persist({ snapshot: { mark, rows: [] } }));
+  const metadata = { index: toIndex(index), term, readableIndex: toIndex(0) };
+  storage.write(persist({ snapshot: { metadata, rows: [] } }));
 }
 
 /** All that can be read of the log that row 1 created. */

@@ -24,8 +24,8 @@ export function volumesContract(withStorage: WithStorage): void {
   };
 
   const compact = (storage: Storage, rowsMax = 1_000): void => {
-    const mark = { index: lastIndex(storage), term: 1, readableIndex: toIndex(0) };
-    storage.write(persist({ snapshot: { mark, rows: [] } }));
+    const metadata = { index: lastIndex(storage), term: 1, readableIndex: toIndex(0) };
+    storage.write(persist({ snapshot: { metadata, rows: [] } }));
     for (let runs = 0; !storage.removeDead(rowsMax); runs++) expect(runs).toBeLessThan(100);
   };
 
@@ -120,8 +120,8 @@ export function volumesContract(withStorage: WithStorage): void {
       const rows = archived(storage).rows(toIndex(12), everything, 10_000, 9);
       storage.write(persist({ truncateFrom: toIndex(1) }));
       expect(storage.hasVolumes()).toBe(false);
-      const mark = { index: toIndex(14), term: 1, readableIndex: toIndex(14) };
-      storage.write(persist({ snapshot: { mark, rows } }));
+      const metadata = { index: toIndex(14), term: 1, readableIndex: toIndex(14) };
+      storage.write(persist({ snapshot: { metadata, rows } }));
       expect(ends(storage)).toEqual([4, 8, 12]);
     }));
 }

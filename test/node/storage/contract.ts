@@ -34,7 +34,7 @@ function nodeStateContract(withStorage: WithStorage): void {
     withStorage((storage) => {
       storage.prepare(identity);
       const hardState = { currentTerm: 0, votedFor: null };
-      const empty = { hardState, sleepMark: null, lastIndex: 0, lastTerm: 0, snapshot: noSnapshot };
+      const empty = { hardState, sleepState: null, lastIndex: 0, lastTerm: 0, snapshot: noSnapshot };
       expect(storage.load()).toEqual({ identity, phase: "prepared", ...empty });
       storage.start();
       expect(storage.load()).toMatchObject({ phase: "started" });
@@ -61,28 +61,28 @@ function nodeStateContract(withStorage: WithStorage): void {
       expect(storage.load()?.hardState).toEqual({ currentTerm: 8, votedFor: null });
     }));
 
-  it("the mark of a sleeping node is kept until it is awake", () =>
+  it("the sleep state is kept until it is awake", () =>
     withStorage((storage) => {
       const sleep = { term: 1, leader: 3, index: toIndex(2), round: 7 };
       begun(storage).write(persist({ append: [noop(1), noop(2)] }));
-      expect(storage.load()?.sleepMark).toBeNull();
+      expect(storage.load()?.sleepState).toBeNull();
       storage.write(persist({ sleep }));
-      expect(storage.load()?.sleepMark).toEqual(sleep);
+      expect(storage.load()?.sleepState).toEqual(sleep);
       storage.write(persist({ sleep: "awake" }));
-      expect(storage.load()?.sleepMark).toBeNull();
+      expect(storage.load()?.sleepState).toBeNull();
     }));
 
   it.each([
     ["an entry after it", { sleep: "awake", append: [noop(3)] }],
     ["a later term", { sleep: "awake", hardState: { currentTerm: 2, votedFor: null } }],
-  ] as const)("the mark of a sleeping node is not in force after %s", (_, part) =>
+  ] as const)("the sleep state is not in force after %s", (_, part) =>
     withStorage((storage) => {
       const sleep = { term: 1, leader: 3, index: toIndex(2), round: 7 };
       begun(storage).write(persist({ hardState: { currentTerm: 1, votedFor: null } }));
       storage.write(persist({ append: [noop(1), noop(2)] }));
       storage.write(persist({ sleep }));
       storage.write(persist(part));
-      expect(storage.load()?.sleepMark).toBeNull();
+      expect(storage.load()?.sleepState).toBeNull();
     }),
   );
 }

@@ -82,7 +82,7 @@ const reads: readonly ((storage: Storage) => unknown)[] = [
 
 function compacted(storage: Storage): Storage {
   storage.write(
-    persist({ snapshot: { mark: { index: end, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
+    persist({ snapshot: { metadata: { index: end, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
   );
   storage.removeDead(1_000);
   return storage;

@@ -207,10 +207,10 @@ function persistOf(storage: Storage, step: Written): Persist {
     case "compact":
       return compacting(storage, toIndex(next - 1 - step.tail));
     case "install": {
-      const mark = { index: toIndex(next - 1 + step.distance), term, readableIndex: toIndex(next) };
+      const metadata = { index: toIndex(next - 1 + step.distance), term, readableIndex: toIndex(next) };
       const name = `made at ${next}`;
       const row = command(next, madeLog(name, 0, 9), term);
-      return persist({ snapshot: { mark, rows: step.hasRow ? [row] : [] } });
+      return persist({ snapshot: { metadata, rows: step.hasRow ? [row] : [] } });
     }
     case "vote":
       return persist({ hardState: { currentTerm: term + Number(step.newTerm), votedFor: step.votedFor } });
@@ -221,11 +221,11 @@ function snapshotIndex(storage: Storage): Index {
   return storage.load()?.snapshot.index ?? toIndex(0);
 }
 
-/** The mark never moves back, and only to an existing entry. */
+/** The snapshot index never moves back, and only to an existing entry. */
 function compacting(storage: Storage, index: Index): Persist {
   const term = index > snapshotIndex(storage) ? storage.term(index) : null;
   return persist(
-    term === null ? {} : { snapshot: { mark: { index, term, readableIndex: index }, rows: [] } },
+    term === null ? {} : { snapshot: { metadata: { index, term, readableIndex: index }, rows: [] } },
   );
 }
 
@@ -307,7 +307,7 @@ function dumpLogs(storage: Storage, upTo: Index): unknown {
       view.incarnationOf(incarnation.id),
       view.forksOf(incarnation.id).toSorted((a, b) => a - b),
     ]),
-    marks: incarnations.flatMap((incarnation) =>
+    positions: incarnations.flatMap((incarnation) =>
       [0, 2, 5, 9].map((seq) => view.batchAt(incarnation.id, seq)),
     ),
     documents: incarnations.map(({ id: log }) => [

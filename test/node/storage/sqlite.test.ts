@@ -158,12 +158,12 @@ describe("dead rows", () => {
   });
 });
 
-describe("the mark of a leader that sleeps without a peer", () => {
+describe("the sleep state of a leader that sleeps without a peer", () => {
   it("is read back with its round and the absent peers", () => {
     const storage = begun(memoryStorage());
     const sleep = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3, 5] };
     storage.write(persist({ sleep }));
-    expect(storage.load()?.sleepMark).toEqual(sleep);
+    expect(storage.load()?.sleepState).toEqual(sleep);
   });
 });
 
@@ -186,8 +186,8 @@ describe("an append with a writer's sequence", () => {
     const first = appendTo("a", { writerSeq: "1".repeat(255), producer });
     run(storage, [createCommand("a"), first, appendTo("a", { writerSeq: "2" }), appendTo("a")]);
     const compact = (): void => {
-      const mark = { index: toIndex(3), term: 1, readableIndex: toIndex(0) };
-      storage.write(persist({ snapshot: { mark, rows: [] } }));
+      const metadata = { index: toIndex(3), term: 1, readableIndex: toIndex(0) };
+      storage.write(persist({ snapshot: { metadata, rows: [] } }));
       storage.removeDead(1_000);
     };
     return { storage, compact };

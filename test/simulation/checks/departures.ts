@@ -1,6 +1,6 @@
 import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import { type Chain, chainOf } from "./chain.ts";
 import type { CommitRegister } from "./commits.ts";
 import type { DecisionRegister } from "./decision-register.ts";
@@ -35,7 +35,7 @@ export class Departures {
   readonly #registers: Registers;
   readonly #nodes: ObservedNodes;
   readonly #options: Pick<Options, "appendBytesMax">;
-  readonly #marks: Marks;
+  readonly #coverage: Coverage;
   /** For (term, index): the chain up to `index` that the leader of `term` said to have. */
   readonly #claims = new Map<number, Chain>();
 
@@ -43,12 +43,12 @@ export class Departures {
     registers: Registers,
     nodes: ObservedNodes,
     options: Pick<Options, "appendBytesMax">,
-    marks: Marks,
+    coverage: Coverage,
   ) {
     this.#registers = registers;
     this.#nodes = nodes;
     this.#options = options;
-    this.#marks = marks;
+    this.#coverage = coverage;
   }
 
   /** A message leaves a node: what it claims must be durable by now. */
@@ -72,7 +72,7 @@ export class Departures {
         break;
       case "RequestVote":
         this.#voteLeft(message.term, message.from, message.from);
-        if (message.isTransfer) this.#marks.count("reached: a successor campaigned");
+        if (message.isTransfer) this.#coverage.count("reached: a successor campaigned");
         break;
       case "RequestVoteResponse":
         if (message.granted) this.#voteLeft(message.term, message.from, message.to);
@@ -97,7 +97,7 @@ export class Departures {
     this.#registers.terms.lead(term, from);
     const node = this.#nodes.of(from);
     const { onDisk } = diskOf(node);
-    this.#registers.sleep.appendLeft(message, isStale ? null : onDisk.sleepMark);
+    this.#registers.sleep.appendLeft(message, isStale ? null : onDisk.sleepState);
     // The entry before may be one that only the leader has, and that it never sent.
     let chain =
       this.#registers.entries.chain(prevTerm, prevIndex) ??

@@ -56,7 +56,7 @@ export class Finale {
     if (compactsSoon && world.random.chance(0.2)) this.#straggle();
     this.#tidyUp();
     const members = this.#members();
-    judge(world.oracle, world.marks, members, this.#ground.bucket, this.#ground.histories);
+    judge(world.oracle, world.coverage, members, this.#ground.bucket, this.#ground.histories);
   }
 
   #heal(): void {
@@ -84,7 +84,7 @@ export class Finale {
       2 * timeoutsMax * electionTimeoutMs + 4 * sleepAfterMs + this.#catchUpMs() + this.#archivingMs();
     const isAsleep = (): boolean =>
       this.#members().every(
-        (machine) => machine === away || machine.storage.onDisk.sleepMark?.index === oracle.commits.last,
+        (machine) => machine === away || machine.storage.onDisk.sleepState?.index === oracle.commits.last,
       );
     const ask = (): void => this.#askAll(this.#ground.machines, "local");
     this.#untilAsked(scheduler.now + patienceMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);

@@ -3,7 +3,7 @@ import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import type { Histories } from "../clients/history.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import { require } from "./finding.ts";
 import { liveRows } from "./live-rows.ts";
 import type { Oracle } from "./oracle.ts";
@@ -15,7 +15,7 @@ import { judgeBatches, judgeHistory, judgeLateness } from "./verdicts.ts";
 /** Judges all answers to clients, and the logs of the members in the end, by the committed entries. */
 export function judge(
   oracle: Oracle,
-  marks: Marks,
+  coverage: Coverage,
   members: readonly Machine[],
   bucket: Bucket,
   histories: Histories,
@@ -23,11 +23,11 @@ export function judge(
   const last = toIndex(oracle.commits.last);
   const replay = new Replay(oracle.committed);
   replay.advance(last);
-  countReached(replay, marks);
+  countReached(replay, coverage);
   for (const { storage } of members) compareLogs(storage, replay, last, bucket);
   for (const machine of members) if (machine.storage.isClean === true) requireLiveRows(machine, oracle);
   for (const history of histories.all()) judgeHistory(replay, history);
-  judgeBatches(replay, histories.all(), marks);
+  judgeBatches(replay, histories.all(), coverage);
   judgeLateness(replay, histories);
 }
 

@@ -1,5 +1,5 @@
 import type { Configuration } from "../../../src/core/raft/configuration.ts";
-import type { NodeId, SleepMark } from "../../../src/core/raft/types.ts";
+import type { NodeId, SleepState } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import type { Disk } from "../world/disk.ts";
 import type { Chain } from "./chain.ts";
@@ -16,8 +16,8 @@ export interface ObservedNode {
   commitIndex: number;
   role: Status["role"];
   configuration: Configuration | null;
-  /** In its first step since it was restarted: the mark that its disk then had. */
-  bootMark: SleepMark | null;
+  /** In its first step since it was restarted: the sleep state that its disk then had. */
+  sleepAtBoot: SleepState | null;
   /** A write has just failed. Messages that were sent before may be about entries that it never wrote. */
   isFailing: boolean;
   /** Its own durable votes. */
@@ -36,7 +36,15 @@ export class ObservedNodes {
     const known = this.all[id - 1];
     if (known !== undefined) return known;
     const made: ObservedNode = {
-      ...{ id, disk: null, term: 0, commitIndex: 0, role: "follower", configuration: null, bootMark: null },
+      ...{
+        id,
+        disk: null,
+        term: 0,
+        commitIndex: 0,
+        role: "follower",
+        configuration: null,
+        sleepAtBoot: null,
+      },
       isFailing: false,
       ...{ votes: new Map(), lastWritten: new Map(), everWritten: new Set(), wallNow: () => Number.NaN },
     };

@@ -4,7 +4,7 @@ import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
 import type { NodeId, Options } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { configurationsIn, type Disk, type DiskObserver, type Image, type Written } from "../world/disk.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";
 import { CommitRegister } from "./commits.ts";
 import { DecisionRegister } from "./decision-register.ts";
@@ -31,15 +31,15 @@ export class Oracle {
   readonly #decisions = new DecisionRegister();
   readonly #nodes = new ObservedNodes();
   readonly #departures: Departures;
-  readonly #marks: Marks;
+  readonly #coverage: Coverage;
 
-  constructor(options: Pick<Options, "appendBytesMax">, marks: Marks) {
-    this.#marks = marks;
+  constructor(options: Pick<Options, "appendBytesMax">, coverage: Coverage) {
+    this.#coverage = coverage;
     const { entries, terms, commits, sleep } = this;
-    const snapshots = new SnapshotRegister(entries, commits, options, marks);
+    const snapshots = new SnapshotRegister(entries, commits, options, coverage);
     this.#snapshots = snapshots;
     const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
-    this.#departures = new Departures(registers, this.#nodes, options, marks);
+    this.#departures = new Departures(registers, this.#nodes, options, coverage);
   }
 
   /** Watches a node's disk from now on. */
@@ -78,8 +78,8 @@ export class Oracle {
     node.role = "follower";
     node.isFailing = false;
     node.term = disk.onDisk.hardState.currentTerm;
-    node.bootMark = disk.onDisk.sleepMark;
-    this.sleep.restarted(id, disk.onDisk.sleepMark);
+    node.sleepAtBoot = disk.onDisk.sleepState;
+    this.sleep.restarted(id, disk.onDisk.sleepState);
   }
 
   /** A node has taken a step, and this is its status. */
@@ -93,20 +93,20 @@ export class Oracle {
     const leads = role === "leader" && (node.role !== "leader" || node.term !== currentTerm);
     const resumed = leads && this.terms.leader(currentTerm) === id;
     const gaveUp = node.role === "leader" && role !== "leader" && node.term === currentTerm;
-    if (gaveUp) this.#marks.count("reached: a leader stepped down by itself");
+    if (gaveUp) this.#coverage.count("reached: a leader stepped down by itself");
     node.term = currentTerm;
     node.role = role;
     if (resumed) this.#resumed(node, status);
     else if (leads) this.#elected(node, configuration);
-    node.bootMark = null;
+    node.sleepAtBoot = null;
     const before = node.configuration ?? configuration;
     node.configuration = configuration;
     if (commitIndex !== node.commitIndex) this.#committed(node, commitIndex, [before, configuration]);
     this.#requireOneChange(node);
-    const allAsleep = this.sleep.stepped(id, status, diskOf(node).written.sleepMark);
-    if (allAsleep) this.#marks.count("reached: the cluster slept");
-    if (allAsleep && diskOf(node).written.sleepMark?.absent)
-      this.#marks.count("reached: the cluster slept without a member");
+    const allAsleep = this.sleep.stepped(id, status, diskOf(node).written.sleepState);
+    if (allAsleep) this.#coverage.count("reached: the cluster slept");
+    if (allAsleep && diskOf(node).written.sleepState?.absent)
+      this.#coverage.count("reached: the cluster slept without a member");
     if (allAsleep) return "all asleep";
     return leads && !resumed ? "elected" : null;
   }
@@ -121,9 +121,9 @@ export class Oracle {
       this.#committed(node, commitIndex, [node.configuration ?? configuration, configuration]);
   }
 
-  #resumed({ id, bootMark }: ObservedNode, status: Status): void {
-    this.sleep.resumed(id, status, bootMark);
-    this.#marks.count("reached: a leader resumed its term after a restart");
+  #resumed({ id, sleepAtBoot }: ObservedNode, status: Status): void {
+    this.sleep.resumed(id, status, sleepAtBoot);
+    this.#coverage.count("reached: a leader resumed its term after a restart");
   }
 
   #elected(node: ObservedNode, configuration: Configuration): void {
@@ -134,12 +134,12 @@ export class Oracle {
     require(inForce.some((one) => isQuorum(one, hasVoted)), "elected by a quorum", () =>
       `node ${id} leads term ${term} with too few votes`);
     if (this.sleep.isReplaced(term, id))
-      this.#marks.count("reached: a dead leader was replaced after a wake");
+      this.#coverage.count("reached: a dead leader was replaced after a wake");
     this.terms.lead(term, id);
     this.commits.elected(id, term, diskOf(node).written.log);
-    this.#marks.count("reached: a leader was elected");
+    this.#coverage.count("reached: a leader was elected");
     const isAlone = this.#nodes.all.every((other) => other === node || other.role !== "leader");
-    if (!isAlone) this.#marks.count("reached: two leaders, of different terms");
+    if (!isAlone) this.#coverage.count("reached: two leaders, of different terms");
   }
 
   #committed(node: ObservedNode, commitIndex: number, inForce: readonly Configuration[]): void {
@@ -151,7 +151,7 @@ export class Oracle {
     const isNew = this.commits.committed(id, log, before, commitIndex);
     node.commitIndex = commitIndex;
     if (role === "leader") {
-      if (isNew && isOlder) this.#marks.count("reached: a leader committed an older term's entry");
+      if (isNew && isOlder) this.#coverage.count("reached: a leader committed an older term's entry");
       const own = log.terms[commitIndex] === term;
       require(own, "commit through the own term", () =>
         `leader ${id} of term ${term} commits ${commitIndex} of term ${log.terms[commitIndex]}`);
@@ -181,9 +181,9 @@ export class Oracle {
       require(kept, "single vote", () => `node ${id} changes its vote of term ${currentTerm}`);
     }
     if (snapshot !== null && this.#snapshots.writing(id, image, written, snapshot) === "compaction")
-      this.#compacting(node, image, snapshot.mark.index);
+      this.#compacting(node, image, snapshot.metadata.index);
     // The entries that a snapshot replaces are the same, or were never committed.
-    const from = snapshot === null ? truncateFrom : truncateFrom && snapshot.mark.index + 1;
+    const from = snapshot === null ? truncateFrom : truncateFrom && snapshot.metadata.index + 1;
     if (from !== null) this.#truncating(node, image, from, (hardState ?? current).currentTerm);
     for (const { chain } of filled) node.everWritten.add(chain);
     this.#configuring(node, image, persist);
@@ -228,8 +228,8 @@ export class Oracle {
           `configuration ${next.index} does not follow from the one before`);
         if (node.role === "leader") this.#promoting(node, image, before, next);
       }
-      this.#marks.count("reached: a configuration was written");
-      if (isJoint(next.configuration)) this.#marks.count("reached: a joint configuration was written");
+      this.#coverage.count("reached: a configuration was written");
+      if (isJoint(next.configuration)) this.#coverage.count("reached: a joint configuration was written");
       before = next;
     }
   }
@@ -243,7 +243,7 @@ export class Oracle {
   ): void {
     for (const learner of before.configuration.learners) {
       if (!configuration.voters.includes(learner)) continue;
-      this.#marks.count("reached: a learner became a voter");
+      this.#coverage.count("reached: a learner became a voter");
       // Others may have followed: one that only raises the format keeps the learners.
       const added = configurations.find((one) => one.configuration.learners.includes(learner)) ?? before;
       require(this.#nodes.holders(node, added.index)(learner), "voters that have caught up", () =>
@@ -257,7 +257,7 @@ export class Oracle {
     const committed = from <= commitIndex || this.commits.isCommitted(log, from, term);
     require(!committed, "committed for ever", () =>
       `node ${id} truncates committed entry ${from} in term ${term}`);
-    this.#marks.count("reached: a suffix was truncated");
+    this.#coverage.count("reached: a suffix was truncated");
   }
 
   /** A node compacts only committed entries, even if it crashes before its status shows that. */

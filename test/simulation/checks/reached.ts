@@ -1,14 +1,14 @@
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/documents.ts";
 import { isDeletable } from "../clients/log-names.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";
 import type { Replay } from "./replay.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /** Counts the states of logs that are worth reaching. */
-export function countReached(replay: Replay, marks: Marks): void {
+export function countReached(replay: Replay, coverage: Coverage): void {
   for (const incarnation of [...replay.names.values()].flat())
-    for (const what of deedsOf(incarnation)) marks.count(`reached: ${what}`);
+    for (const what of deedsOf(incarnation)) coverage.count(`reached: ${what}`);
 }
 
 function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {

@@ -84,7 +84,7 @@ export class Replay {
       this.#append(incarnation, { index, term, timestamp: logged.timestamp }, batch, producer);
     }
     incarnation.timestamp = logged.timestamp;
-    incarnation.mark(index);
+    incarnation.checkpoint(index);
     const isPast = incarnation.state.earliest > incarnation.tail || logged.start !== tail;
     require(!isPast, "replay", () =>
       `entry ${index} is at ${logged.start}, and ${incarnation.name} ends at ${tail}`);

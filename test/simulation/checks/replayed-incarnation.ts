@@ -97,7 +97,7 @@ export class ReplayedIncarnation {
   }
 
   /** Remembers its version after the entry at `index`. */
-  mark(index: number): void {
+  checkpoint(index: number): void {
     const { earliest, closed } = this.state;
     this.#versions.push({ index, tail: this.tail, earliest, closed });
   }

@@ -4,7 +4,7 @@ import type {
   AppendEntriesAccepted,
   AppendEntriesRejected,
 } from "../../../src/core/raft/messages.ts";
-import type { NodeId, SleepMark, Term } from "../../../src/core/raft/types.ts";
+import type { NodeId, SleepState, Term } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
@@ -12,42 +12,42 @@ import { isQuorum } from "./quorums.ts";
 
 /** Judges which nodes sleep, and which leaders resume their term afterwards. */
 export class SleepRegister {
-  /** The mark that each node has written. */
-  readonly #marks = new Map<NodeId, SleepMark>();
+  /** The sleep state that each node has written. */
+  readonly #sleeps = new Map<NodeId, SleepState>();
   /** For (term, node): the latest round that it answered as asleep. */
   readonly #answers = new Map<number, number>();
-  /** The (term, node) for which the node's disk ever held a mark. */
+  /** The (term, node) for which the node's disk ever held a sleep state. */
   readonly #slept = new Set<number>();
   /** By term, the latest read round that its leader sent. */
   readonly #rounds = new Map<Term, number>();
 
-  /** A node starts anew, with this mark on its disk. */
-  restarted(id: NodeId, mark: SleepMark | null): void {
-    this.#note(id, mark);
+  /** A node starts anew, with this sleep state on its disk. */
+  restarted(id: NodeId, sleep: SleepState | null): void {
+    this.#note(id, sleep);
   }
 
-  /** A node has this status, and has written this mark. True if the whole cluster now sleeps. */
-  stepped(id: NodeId, status: Status, mark: SleepMark | null): boolean {
+  /** A node has this status, and has written this sleep state. True if the whole cluster now sleeps. */
+  stepped(id: NodeId, status: Status, sleep: SleepState | null): boolean {
     const { asleep, role, commitIndex, lastIndex, currentTerm, configuration } = status;
-    require(asleep === (mark !== null), "marked sleep", () =>
-      `node ${id} is ${asleep ? "asleep without a mark" : "awake with one"}`);
-    const before = this.#marks.get(id);
-    this.#note(id, mark);
-    if (mark === null || mark === before) return false;
-    const isOfNow = mark.term === currentTerm && mark.index === lastIndex;
+    require(asleep === (sleep !== null), "stored sleep", () =>
+      `node ${id} is ${asleep ? "asleep without a sleep state" : "awake with one"}`);
+    const before = this.#sleeps.get(id);
+    this.#note(id, sleep);
+    if (sleep === null || sleep === before) return false;
+    const isOfNow = sleep.term === currentTerm && sleep.index === lastIndex;
     require(isOfNow && commitIndex === lastIndex, "sleep on what is committed", () =>
       `node ${id} sleeps with commit ${commitIndex} of ${lastIndex}`);
-    if (role === "leader") this.#requireAllAsleep(mark, configuration);
+    if (role === "leader") this.#requireAllAsleep(sleep, configuration);
     return role === "leader";
   }
 
-  #note(id: NodeId, mark: SleepMark | null): void {
-    if (mark === null) this.#marks.delete(id);
-    else this.#marks.set(id, mark);
+  #note(id: NodeId, sleep: SleepState | null): void {
+    if (sleep === null) this.#sleeps.delete(id);
+    else this.#sleeps.set(id, sleep);
   }
 
   /** A leader sleeps last, and only with a majority. */
-  #requireAllAsleep({ term, leader, round, absent = [] }: SleepMark, configuration: Configuration): void {
+  #requireAllAsleep({ term, leader, round, absent = [] }: SleepState, configuration: Configuration): void {
     const isPresent = (id: NodeId): boolean => !absent.includes(id);
     require(isQuorum(configuration, isPresent), "a majority sleeps", () =>
       `leader ${leader} sleeps without ${absent}`);
@@ -58,18 +58,19 @@ export class SleepRegister {
     }
   }
 
-  /** A node leads a term that it led before it was restarted; `mark` was on its disk then. */
-  resumed(id: NodeId, { currentTerm, lastIndex }: Status, mark: SleepMark | null): void {
-    const isValid = mark?.term === currentTerm && mark.leader === id && mark.index <= lastIndex;
-    require(isValid, "leadership resumed by a mark", () => `node ${id} leads ${currentTerm} once more`);
+  /** A node leads a term that it led before it was restarted; `sleep` was on its disk then. */
+  resumed(id: NodeId, { currentTerm, lastIndex }: Status, sleep: SleepState | null): void {
+    const isValid = sleep?.term === currentTerm && sleep.leader === id && sleep.index <= lastIndex;
+    require(isValid, "leadership resumed by a sleep state", () =>
+      `node ${id} leads ${currentTerm} once more`);
   }
 
   /** A node was elected in a later term: did the leader of an earlier term sleep meanwhile? */
   isReplaced(term: Term, by: NodeId): boolean {
-    return [...this.#marks].some(([id, mark]) => id !== by && mark.leader === id && mark.term < term);
+    return [...this.#sleeps].some(([id, sleep]) => id !== by && sleep.leader === id && sleep.term < term);
   }
 
-  appendLeft(message: AppendEntries, onDisk: SleepMark | null): void {
+  appendLeft(message: AppendEntries, onDisk: SleepState | null): void {
     const { from, to, term, round, entries, sleep, prevIndex, commitIndex } = message;
     require(!sleep || prevIndex === commitIndex, "sleep on what is committed", () =>
       `leader ${from} puts node ${to} to sleep at ${prevIndex} of ${commitIndex}`);
@@ -87,8 +88,8 @@ export class SleepRegister {
       `node ${from} answers round ${round}, which was not sent in term ${term}`);
   }
 
-  /** A node's mark has reached its disk. */
-  durable(id: NodeId, { term }: SleepMark): void {
+  /** A node's sleep state has reached its disk. */
+  durable(id: NodeId, { term }: SleepState): void {
     this.#slept.add(entryKey(term, id));
   }
 

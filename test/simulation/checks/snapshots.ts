@@ -3,7 +3,7 @@ import { createEntry, type InstallSnapshot } from "../../../src/core/raft/messag
 import type { SnapshotWrite } from "../../../src/core/raft/ready.ts";
 import type { Entry, NodeId, Options } from "../../../src/core/raft/types.ts";
 import type { Image, Written } from "../world/disk.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import type { CommitRegister } from "./commits.ts";
 import type { EntryRegister } from "./entries.ts";
 import { require } from "./finding.ts";
@@ -27,7 +27,7 @@ export class SnapshotRegister {
   readonly #entries: EntryRegister;
   readonly #commits: CommitRegister;
   readonly #options: Pick<Options, "appendBytesMax">;
-  readonly #marks: Marks;
+  readonly #coverage: Coverage;
   /** The nodes that have a part of a snapshot, and whether each was restarted since. */
   readonly #partial = new Map<NodeId, { isCutOff: boolean }>();
 
@@ -35,12 +35,12 @@ export class SnapshotRegister {
     entries: EntryRegister,
     commits: CommitRegister,
     options: Pick<Options, "appendBytesMax">,
-    marks: Marks,
+    coverage: Coverage,
   ) {
     this.#entries = entries;
     this.#commits = commits;
     this.#options = options;
-    this.#marks = marks;
+    this.#coverage = coverage;
   }
 
   /** Every row is the committed entry of its index, and so is the end; the chunk is bounded. */
@@ -87,7 +87,7 @@ export class SnapshotRegister {
     { persist }: Written,
     snapshot: SnapshotWrite,
   ): "compaction" | "installation" {
-    const { index, term } = snapshot.mark;
+    const { index, term } = snapshot.metadata;
     const { log } = image;
     require(index > image.snapshot.index, "monotonic snapshot", () =>
       `node ${id} goes from snapshot ${image.snapshot.index} to ${index}`);
@@ -96,12 +96,13 @@ export class SnapshotRegister {
     require(term === known, "snapshot of what is committed", () =>
       `node ${id} has a snapshot up to ${index} of term ${term}`);
     if (isCompaction) {
-      this.#marks.count("reached: a log was compacted");
+      this.#coverage.count("reached: a log was compacted");
       return "compaction";
     }
     const hasIt = log.chains[index] === this.#commits.chains[index];
     require(!hasIt, "a matching suffix is kept", () => `node ${id} drops what follows entry ${index}`);
-    if (this.#conflicts(image, index)) this.#marks.count("reached: a snapshot dropped a conflicting suffix");
+    if (this.#conflicts(image, index))
+      this.#coverage.count("reached: a snapshot dropped a conflicting suffix");
     this.#installing(id, snapshot);
     return "installation";
   }
@@ -111,14 +112,14 @@ export class SnapshotRegister {
     return log.chains[end] !== this.#commits.chains[end];
   }
 
-  #installing(id: NodeId, { mark }: SnapshotWrite): void {
+  #installing(id: NodeId, { metadata }: SnapshotWrite): void {
     if (this.#partial.get(id)?.isCutOff === true)
-      this.#marks.count("reached: a snapshot was cut off and resumed");
-    if (mark.index < mark.readableIndex) {
+      this.#coverage.count("reached: a snapshot was cut off and resumed");
+    if (metadata.index < metadata.readableIndex) {
       this.#partial.set(id, { isCutOff: false });
     } else {
       this.#partial.delete(id);
-      this.#marks.count("reached: a snapshot was installed");
+      this.#coverage.count("reached: a snapshot was installed");
     }
   }
 

@@ -1,6 +1,6 @@
 import type { Histories, LogHistory } from "../clients/history.ts";
 import { isDeletable, isLinear } from "../clients/log-names.ts";
-import type { Marks } from "../world/trace.ts";
+import type { Coverage } from "../world/trace.ts";
 import { judgeSighting, judgeWrite } from "./consumers.ts";
 import { Finding, require } from "./finding.ts";
 import { checkHistory } from "./linearizability.ts";
@@ -43,7 +43,7 @@ function judgeConsumers(replay: Replay, { name, consumerWrites, consumerSighting
 }
 
 /** Every batch was asked for by a client, or by several that share an entry. It is there once, and was not refused. */
-export function judgeBatches(replay: Replay, histories: readonly LogHistory[], marks: Marks): void {
+export function judgeBatches(replay: Replay, histories: readonly LogHistory[], coverage: Coverage): void {
   const asked = new Map(
     histories.flatMap(({ appends }) => appends).map((append) => [append.records[0], append]),
   );
@@ -58,7 +58,7 @@ export function judgeBatches(replay: Replay, histories: readonly LogHistory[], m
         `entry ${index} holds ${left}, which no client asked for, or not any more`);
       asked.delete(left[0]);
       left = left.slice(part.length);
-      if (left.length > 0) marks.count("reached: appends shared an entry");
+      if (left.length > 0) coverage.count("reached: appends shared an entry");
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { NodeId, SleepMark } from "../../../src/core/raft/types.ts";
+import type { NodeId, SleepState } from "../../../src/core/raft/types.ts";
 import type { HandOver, Status } from "../../../src/protocol/transport/status.ts";
 import type { Disk } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
@@ -6,7 +6,7 @@ import { require } from "./finding.ts";
 
 /** What a sleeping node does not change. */
 interface Stillness {
-  readonly mark: SleepMark | null;
+  readonly sleep: SleepState | null;
   readonly deeds: number;
   /** What it wrote for consensus. It may still remove dead rows. */
   readonly persisted: number;
@@ -36,13 +36,13 @@ export class Watch {
   }
 
   stillness(): Stillness {
-    return { mark: this.#disk.written.sleepMark, deeds: this.deeds, persisted: this.#disk.persisted };
+    return { sleep: this.#disk.written.sleepState, deeds: this.deeds, persisted: this.#disk.persisted };
   }
 
   /** A node that sleeps through a step does nothing in it. */
   requireStill(before: Stillness): void {
-    const { mark, deeds, persisted } = this.stillness();
-    if (mark === null || mark !== before.mark) return;
+    const { sleep, deeds, persisted } = this.stillness();
+    if (sleep === null || sleep !== before.sleep) return;
     require(deeds === before.deeds && persisted === before.persisted, "stillness", () =>
       `node ${this.#id} sends, writes or sets its alarm in its sleep`);
   }
@@ -77,6 +77,7 @@ export class Watch {
 
   #sawHandOver(handedOver: HandOver | null): void {
     this.#handedOver = handedOver;
-    if (handedOver?.cause === "writers") this.#world.marks.count("reached: the leader followed the writers");
+    if (handedOver?.cause === "writers")
+      this.#world.coverage.count("reached: the leader followed the writers");
   }
 }

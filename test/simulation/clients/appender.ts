@@ -71,7 +71,7 @@ export class Appender extends Client {
 
   #answered(open: OpenAppend, answer: Answer): void {
     const { histories } = this.ground;
-    this.mark(answer);
+    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "appended") {
       const right = !outcome.duplicate && outcome.end === outcome.start + open.records.length;

@@ -33,9 +33,9 @@ export class Changer extends Client {
       if (answer !== null) {
         const right = ["members", "members-refused", "failure"].includes(answer.kind);
         require(right, "answers", () => `a change of members was answered by ${answer.kind}`);
-        this.mark(answer);
+        this.countAnswer(answer);
         if (answer.kind === "members-refused")
-          this.ground.world.marks.count(`client: members-refused, ${answer.reason}`);
+          this.ground.world.coverage.count(`client: members-refused, ${answer.reason}`);
       }
       this.start();
     });

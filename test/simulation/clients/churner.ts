@@ -63,7 +63,7 @@ export class Churner extends Client {
   #command(command: Command, done: (answer: Answer) => void): void {
     this.ask({ kind: "command", command }, (answer) => {
       if (answer !== null) {
-        this.mark(answer);
+        this.countAnswer(answer);
         done(answer);
       }
       this.start();
@@ -84,7 +84,7 @@ export class Churner extends Client {
     const consistency = world.random.pick(["linearizable", "local"] as const);
     const invoked = histories.tick();
     this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
-      if (answer !== null) this.mark(answer);
+      if (answer !== null) this.countAnswer(answer);
       if (answer?.kind === "result") this.#saw(answer, invoked, consistency === "linearizable");
       this.start();
     });

@@ -70,7 +70,7 @@ export abstract class Client {
     done: (answer: Answer | null, readable: number) => void,
     hangsMs = 0,
   ): void {
-    const { random, scheduler, plan, marks } = this.ground.world;
+    const { random, scheduler, plan, coverage } = this.ground.world;
     const { timeoutMsMin, timeoutMsMax } = plan.clients;
     const timeoutMs = timeoutMsMin + random.float() * (timeoutMsMax - timeoutMsMin);
     const machine = this.#chooseMachine();
@@ -81,7 +81,7 @@ export abstract class Client {
       if (isOver) return;
       isOver = true;
       timer.cancel();
-      if (answer === null) marks.count("client: no answer");
+      if (answer === null) coverage.count("client: no answer");
       if (answer === null && random.chance(0.5)) this.#favourite = 0;
       if (answer?.kind === "failure") this.#favourite = answer.leader ?? 0;
       done(answer, readable);
@@ -116,15 +116,15 @@ export abstract class Client {
   }
 
   /** Counts how a request went. */
-  protected mark(answer: Answer): void {
-    const { marks } = this.ground.world;
-    if (answer.kind === "failure") marks.count(`client: ${answer.reason}`);
-    else if (answer.kind !== "outcome") marks.count(`client: ${answer.kind}`);
+  protected countAnswer(answer: Answer): void {
+    const { coverage } = this.ground.world;
+    if (answer.kind === "failure") coverage.count(`client: ${answer.reason}`);
+    else if (answer.kind !== "outcome") coverage.count(`client: ${answer.kind}`);
     else if (answer.outcome.kind === "refused")
-      marks.count(`client: refused, ${answer.outcome.refusal.reason}`);
+      coverage.count(`client: refused, ${answer.outcome.refusal.reason}`);
     else if (answer.outcome.kind === "appended" && answer.outcome.duplicate)
-      marks.count("client: appended, duplicate");
-    else marks.count(`client: ${answer.outcome.kind}`);
+      coverage.count("client: appended, duplicate");
+    else coverage.count(`client: ${answer.outcome.kind}`);
   }
 }
 

@@ -16,7 +16,7 @@ export class Latecomer extends Client {
 
   #change(hangsMs: number, then: () => void): void {
     const done = (answer: Answer | null): void => {
-      if (answer !== null) this.mark(answer);
+      if (answer !== null) this.countAnswer(answer);
       then();
     };
     this.ask({ kind: "command", command: this.#draw() }, done, hangsMs);

@@ -90,7 +90,7 @@ export class LeaseHolder extends Client {
 
   /** False if the write may still happen. */
   #answered(change: Change, answer: Answer): boolean {
-    this.mark(answer);
+    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "failure") return isDefinite(outcome);
     if (outcome.kind === "refused") {
@@ -126,7 +126,7 @@ export class LeaseHolder extends Client {
   }
 
   #saw(least: number, answer: Answer): void {
-    this.mark(answer);
+    this.countAnswer(answer);
     if (answer.kind !== "result" || answer.result.kind !== "documents") return;
     const { index, result } = answer;
     require(index >= least, "read covers what was acknowledged", () => `index ${index} is below ${least}`);

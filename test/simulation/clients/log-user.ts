@@ -14,7 +14,7 @@ export abstract class LogUser extends Client {
   protected command(log: LogHistory, command: Command, done: (answer: Answer) => void = () => {}): void {
     this.ask({ kind: "command", command }, (answer) => {
       if (answer !== null) {
-        this.mark(answer);
+        this.countAnswer(answer);
         this.#heard(log, outcomeOf(answer));
         done(answer);
       }
@@ -58,7 +58,7 @@ export abstract class LogUser extends Client {
     const consistency = random.pick(["linearizable", "local"] as const);
     const least = consistency === "linearizable" ? histories.acknowledgedIndex : 0;
     this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
-      if (answer !== null) this.mark(answer);
+      if (answer !== null) this.countAnswer(answer);
       if (answer?.kind === "result") this.#saw(log, from, least, answer);
       this.start();
     });

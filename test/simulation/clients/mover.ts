@@ -10,7 +10,7 @@ export class Mover extends Client {
       if (answer !== null) {
         const right = answer.kind === "transferring" || answer.kind === "failure";
         require(right, "answers", () => `a transfer was answered by ${answer.kind}`);
-        this.mark(answer);
+        this.countAnswer(answer);
       }
       this.start();
     });

@@ -77,12 +77,12 @@ export class Producer extends Client {
     if (delivery.uncertain === 0) this.ground.histories.fail(delivery.append);
     this.#epoch += 1;
     this.#seq = 0;
-    this.ground.world.marks.count("client: new epoch");
+    this.ground.world.coverage.count("client: new epoch");
     this.start();
   }
 
   #answered(delivery: Delivery, invoked: number, answer: Answer): void {
-    this.mark(answer);
+    this.countAnswer(answer);
     const outcome = outcomeOf(answer);
     if (outcome.kind === "appended") this.#appended(delivery, outcome);
     else if (outcome.kind === "refused") this.#refused(delivery, invoked, outcome.refusal);

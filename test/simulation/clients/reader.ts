@@ -75,7 +75,7 @@ export class Reader extends Client {
   }
 
   #answered({ request, invoked, acknowledged }: Inquiry, answer: Answer): void {
-    this.mark(answer);
+    this.countAnswer(answer);
     if (answer.kind === "failure") {
       const right = answer.reason !== "outcome-unknown" && answer.reason !== "superseded";
       require(right, "answers", () => `a query was answered by ${answer.reason}`);

@@ -134,8 +134,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a leader without peers never sweeps",
     suits: ({ nodes, clients }) => nodes === 1 && clients.expirers > 0,
     file: "src/node/tasks/sweeper.ts",
-    original: "role.peers.size === 0 && sleepMark === null",
-    fault: "role.peers.size < 0 && sleepMark === null",
+    original: "role.peers.size === 0 && sleepState === null",
+    fault: "role.peers.size < 0 && sleepState === null",
   },
   {
     name: "trimmed records stay where the trim was left out of a snapshot",

@@ -30,8 +30,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "follower commit: the leader's copy is not durable",
     file: "src/core/raft/follower-commit.ts",
-    original: "Math.min(state.leaderDurableIndex, mark.lastIndex)",
-    fault: "mark.lastIndex",
+    original: "Math.min(state.leaderDurableIndex, position.lastIndex)",
+    fault: "position.lastIndex",
   },
   {
     name: "follower commit: with five voters",
@@ -195,10 +195,10 @@ export const raftMutants: readonly Mutant[] = [
     fault: "",
   },
   {
-    name: "a node that wakes leaves its mark on the disk",
+    name: "a node that wakes leaves its sleep state on the disk",
     file: "src/core/raft/sleep.ts",
-    original: "  state.sleepMark = null;\n  state.effects.sleepChanged = true;",
-    fault: "  state.sleepMark = null;",
+    original: "  state.sleepState = null;\n  state.effects.sleepChanged = true;",
+    fault: "  state.sleepState = null;",
   },
   {
     name: "a leader that wakes sends before its disk says so",
@@ -269,8 +269,9 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a follower that needs its leader sleeps on",
     file: "src/core/raft/raft.ts",
-    original: "    if (state.sleepMark !== null) wake(state, now);\n    else if",
-    fault: '    if (state.sleepMark !== null && state.role.name === "leader") wake(state, now);\n    else if',
+    original: "    if (state.sleepState !== null) wake(state, now);\n    else if",
+    fault:
+      '    if (state.sleepState !== null && state.role.name === "leader") wake(state, now);\n    else if',
   },
   {
     name: "a late heartbeat puts a node to sleep that holds more",

@@ -68,7 +68,7 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 20,
   },
   {
-    name: "split: a new node's snapshot mark is its last entry",
+    name: "split: a new node's snapshot index is its last entry",
     file: bootstrapping,
     original: "storage.start()",
     fault: "(storage.write(snapshotTo(index, [], term)), storage.start())",

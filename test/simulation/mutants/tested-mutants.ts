@@ -35,7 +35,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "follower commit: of an older term's entry",
     file: "src/core/raft/follower-commit.ts",
-    original: "  if (mark.lastTerm !== state.currentTerm) return state.commitIndex;\n",
+    original: "  if (position.lastTerm !== state.currentTerm) return state.commitIndex;\n",
     fault: "",
     tests: "test/core/raft/follower-commit.test.ts",
     named: "older term",
@@ -91,7 +91,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "a sleeping leader does not hear that it was removed",
     file: "src/core/raft/election.ts",
-    original: 'if (state.role.name === "leader" && state.sleepMark === null) return;',
+    original: 'if (state.role.name === "leader" && state.sleepState === null) return;',
     fault: 'if (state.role.name === "leader") return;',
     tests: "test/core/raft/sleep.test.ts",
     named: "removed in its sleep",

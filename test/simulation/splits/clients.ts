@@ -106,7 +106,7 @@ class Producer extends Client {
     if (outcome.kind !== "appended") return;
     histories.acknowledge(log, batch.append, outcome);
     log.isThere = true;
-    if (outcome.duplicate) world.marks.count("reached: a retry was a duplicate");
+    if (outcome.duplicate) world.coverage.count("reached: a retry was a duplicate");
   }
 }
 
@@ -212,9 +212,9 @@ class Churner extends Client {
 
   async #send(command: Command): Promise<void> {
     const outcome = await this.isolate.command(command);
-    const { marks } = this.ground.world;
+    const { coverage } = this.ground.world;
     if (outcome instanceof Problem) return;
-    marks.count(
+    coverage.count(
       `client: ${outcome.kind === "refused" ? `refused, ${outcome.refusal.reason}` : outcome.kind}`,
     );
   }

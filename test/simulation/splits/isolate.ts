@@ -65,7 +65,7 @@ export class Isolate {
   }
 
   async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | Problem> {
-    const { scheduler, random, plan, marks, timeoutMs, healed } = this.#world;
+    const { scheduler, random, plan, coverage, timeoutMs, healed } = this.#world;
     const call: Call = {
       env: { ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],
       nodes: this.#nodes,
@@ -84,7 +84,7 @@ export class Isolate {
           "routing",
           `a client got ${error instanceof Problem ? error.kind : (error as Error).stack}`,
         );
-      marks.count(`client: ${error.kind}`);
+      coverage.count(`client: ${error.kind}`);
       return error;
     }
   }

@@ -329,7 +329,7 @@ export class Machine implements Host {
         this.inspect(() => {
           this.status = node.status();
         });
-        if (node.noteDamage(error)) this.#world.marks.count("reached: a node found damage");
+        if (node.noteDamage(error)) this.#world.coverage.count("reached: a node found damage");
         return [node, true];
       }
       if (error instanceof Finding) throw error;

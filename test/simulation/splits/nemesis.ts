@@ -104,7 +104,7 @@ export class Nemesis {
       "split cancelled": () => soon(1, () => this.#operator.cancel(leader, at)),
     };
     const [fault, strike] = random.pick(Object.entries(deeds));
-    world.marks.count(`fault: at a step, ${fault}`);
+    world.coverage.count(`fault: at a step, ${fault}`);
     world.say(() => `${fault}, while ${leader.name} is ${step}`);
     strike();
   }

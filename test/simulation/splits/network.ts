@@ -104,7 +104,7 @@ export class Network implements Wire {
     if (world.strikes(from === null || to === null ? plan.clients.loss : loss, "message lost")) return;
     const lateMs = world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
     scheduler.after(latencyMsMin + random.float() * latencyMsMax + lateMs, () => {
-      if (this.isCut(from, to)) world.marks.count("fault: message cut off");
+      if (this.isCut(from, to)) world.coverage.count("fault: message cut off");
       else arrive();
     });
   }

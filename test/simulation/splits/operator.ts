@@ -84,7 +84,7 @@ export class Operator {
   #leaveTombstones(shard: string, regions: readonly string[], indexed: Indexed): void {
     for (const tombstone of regions.map((_, index) => this.#network.machine(shard, index + 1))) {
       if (isMember(indexed.configuration, tombstone.id) || tombstone.status !== null) continue;
-      this.#world.marks.count("reached: a tombstone was left");
+      this.#world.coverage.count("reached: a tombstone was left");
       tombstone.hire(this.#identity(shard, tombstone.id, regions, indexed));
     }
   }
@@ -142,7 +142,7 @@ export class Operator {
     machine.request(request, 4 * world.timeoutMs, true, (answer) => {
       const reason = "reason" in answer ? `, ${answer.reason}` : "";
       world.say(() => `operator → ${machine.name} ${JSON.stringify(request)}: ${answer.kind}${reason}`);
-      if (request.kind === "split") world.marks.count(`operator: ${answer.kind}${reason}`);
+      if (request.kind === "split") world.coverage.count(`operator: ${answer.kind}${reason}`);
     });
   }
 }

@@ -115,7 +115,7 @@ export class Oracle {
     const { replica } = node;
     require(!this.#givenUp.has(name), "initialization", () =>
       `${name} is initialized, although it had given up`);
-    this.#world.marks.count("reached: a node was initialized");
+    this.#world.coverage.count("reached: a node was initialized");
     // It may find a damaged row in the step of its initialization. Then it never serves a read.
     if (replica === null && node.status()?.damage !== undefined) return;
     const index = replica?.readableIndex ?? null;
@@ -145,7 +145,7 @@ export class Oracle {
     if (logged.kind === "document" && version.name === ALIASES_LOG) {
       require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
         `${shard} aliases ${logged.key}`);
-      this.#world.marks.count("reached: an alias was written");
+      this.#world.coverage.count("reached: an alias was written");
     }
     if (systemLogs.includes(version.name)) return;
     if (this.#owner(version.slot) !== ledger) this.#checkClearing(ledger, logged, version);
@@ -158,7 +158,7 @@ export class Oracle {
     const { replacement, learners, regions } = configuration;
     if (replacement === undefined || !learners.includes(replacement.by)) return;
     const { member, fault, by } = replacement;
-    this.#world.marks.count(`reached: a replacement, ${fault}`);
+    this.#world.coverage.count(`reached: a replacement, ${fault}`);
     require(this.#machineOf(shard, member).hasDecayed, "sound nodes stay", () =>
       `${shard} replaces ${member}`);
     require(regions[by] === regions[member], "replacements", () => `${shard}/${by} is in another region`);
@@ -188,9 +188,9 @@ export class Oracle {
       return;
     }
     require(state.beyond >= end && (state.fork !== null || state.start >= end), "nothing goes back", where);
-    if (state.slot !== undefined) this.#world.marks.count("reached: a plain log stored its slot");
+    if (state.slot !== undefined) this.#world.coverage.count("reached: a plain log stored its slot");
     if (!hasSlot(ledger.slots(), slotOf(name)))
-      this.#world.marks.count("reached: a log began away from its name");
+      this.#world.coverage.count("reached: a log began away from its name");
     this.#checkName(name);
   }
 
@@ -204,15 +204,15 @@ export class Oracle {
   }
 
   #stepped(ledger: Ledger, key: string): void {
-    const { marks } = this.#world;
+    const { coverage } = this.#world;
     const [, slot, step] = key.split(/[#:]/);
     const at = Number(slot);
     const shard = shardNameAt("main", at);
     const heir = this.#ledgers.get(shard);
     const plan = ledger.version(SHARDS_LOG)?.documents.get(stepKey(at, "planned"));
     const [regions] = unpack(plan?.value ?? new Uint8Array());
-    marks.count(`reached: step ${step}`);
-    if (step === "planned") marks.count(`reached: a split by ${this.#world.plan.cause}`);
+    coverage.count(`reached: step ${step}`);
+    if (step === "planned") coverage.count(`reached: a split by ${this.#world.plan.cause}`);
     if (step === "split" && heir === undefined) {
       for (const voter of ledger.configuration.voters.map((id) => `${ledger.shard}/${id}`))
         require((this.#lastIndexes.get(voter) ?? 0) >=
@@ -221,7 +221,7 @@ export class Oracle {
       const slots = { from: at, until: ledger.slots(ledger.last - 1).until };
       const configuration = initialConfiguration(toList(regions).map(toText));
       this.#ledgers.set(shard, new Ledger(shard, slots, configuration, ledger));
-      if (ledger.parent !== null) marks.count("reached: a new shard split");
+      if (ledger.parent !== null) coverage.count("reached: a new shard split");
       for (const name of ledger.names) this.#checkName(name);
     }
     if (heir === undefined) return;
@@ -231,7 +231,7 @@ export class Oracle {
       if (this.#initialized.has(`${shard}/${id}`)) continue;
       require(!isMember(heir.configuration, id), "rows stay", () =>
         `${shard} is released without node ${id}`);
-      marks.count("reached: an uninitialized node was replaced");
+      coverage.count("reached: an uninitialized node was replaced");
     }
   }
 }

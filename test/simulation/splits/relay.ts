@@ -41,7 +41,7 @@ export class Relay {
   }
 
   async #relay(ledger: Ledger, sender: Machine, receiver: Machine): Promise<void> {
-    const { random, marks } = this.#world;
+    const { random, coverage } = this.#world;
     if (!(await this.#leads(sender))) return;
     const from = ledger.last;
     await this.#without(receiver, () => this.#replaceState(ledger, sender));
@@ -51,7 +51,7 @@ export class Relay {
     const end = ledger.last;
     await this.#without(sender, () => this.#until(() => (receiver.status?.commitIndex ?? 0) > end));
     if (!hasHalf(receiver) || !(await this.#leads(receiver))) return;
-    marks.count("reached: a node with half of a snapshot leads");
+    coverage.count("reached: a node with half of a snapshot leads");
     const { voters } = ledger.configuration;
     const old = random.pick(voters.filter((id) => id !== receiver.id));
     if (random.chance(0.3)) this.#operator.split(receiver);

@@ -30,10 +30,10 @@ export async function simulateSplits(seed: number, events: number, readable = fa
   } finally {
     console.error = report;
   }
-  const { scheduler, trace, marks, plan } = world;
+  const { scheduler, trace, coverage, plan } = world;
   world.say(() => JSON.stringify(plan));
   const lines = trace.lines ?? [];
-  return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, marks: marks.counts };
+  return { seed, events: scheduler.events, finding, traceHash: trace.hash, lines, coverage: coverage.counts };
 }
 
 /** Sets up the nodes of the first shards. */

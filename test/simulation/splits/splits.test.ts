@@ -6,14 +6,14 @@ import { simulateSplits } from "./simulate.ts";
 const seeds = [2, 53, 73, 92, 127, 324, 467];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
-  const marks: string[] = [];
+  const coverage: string[] = [];
   for (const seed of seeds) {
     const run = await simulateSplits(seed, splitEvents);
     expect(run.finding, replayCommand(seed, splitEvents, true)).toBeNull();
-    marks.push(...run.marks.keys());
+    coverage.push(...run.coverage.keys());
   }
-  for (const step of ["split", "released", "cleared"]) expect(marks).toContain(`reached: step ${step}`);
-  expect(marks).toContain("reached: a node with half of a snapshot leads");
+  for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);
+  expect(coverage).toContain("reached: a node with half of a snapshot leads");
 });
 
 test("the same seed gives the same run, although the routing is asynchronous", async () => {

@@ -43,7 +43,7 @@ export class Turnover {
     let isBack = false;
     const isFar = (one: Machine): boolean => !isBack || isMember(ledger.configuration, one.id);
     const barrier: Barrier = (from, to) => (from === away && isFar(to)) || (to === away && isFar(from));
-    this.#world.marks.count("fault: a voter is away while members change");
+    this.#world.coverage.count("fault: a voter is away while members change");
     this.#world.say(() => `${away.name} is away`);
     this.#network.barriers.add(barrier);
     for (let left = random.pick([1, 1, 2]); left > 0; left -= 1) {

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import type { After } from "../../../src/protocol/transport/time.ts";
 import { Random } from "../world/random.ts";
 import { Scheduler } from "../world/scheduler.ts";
-import { Marks, Trace } from "../world/trace.ts";
+import { Coverage, Trace } from "../world/trace.ts";
 import type { Surroundings } from "../world/world.ts";
 import { drawSplitPlan, type SplitPlan } from "./plan.ts";
 
@@ -15,7 +15,7 @@ export class SplitWorld implements Surroundings {
   readonly random: Random;
   readonly scheduler = new Scheduler();
   readonly trace: Trace;
-  readonly marks = new Marks();
+  readonly coverage = new Coverage();
   healed = false;
   quietUntil = 0;
   #hasResolved = false;
@@ -38,7 +38,7 @@ export class SplitWorld implements Surroundings {
   /** Whether a fault strikes now. */
   strikes(chance: number, fault: string): boolean {
     const doesStrike = !this.healed && this.random.chance(chance);
-    if (doesStrike) this.marks.count(`fault: ${fault}`);
+    if (doesStrike) this.coverage.count(`fault: ${fault}`);
     return doesStrike;
   }
 

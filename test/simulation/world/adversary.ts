@@ -101,9 +101,9 @@ export class Adversary {
   }
 
   #strikes(probability: number, name: string): boolean {
-    const { healed, random, marks } = this.#world;
+    const { healed, random, coverage } = this.#world;
     if (healed || !random.chance(probability)) return false;
-    marks.count(`fault: ${name}`);
+    coverage.count(`fault: ${name}`);
     return true;
   }
 }

@@ -55,33 +55,33 @@ export class Alarm {
   }
 
   #due(): void {
-    const { random, plan, scheduler, healed, marks } = this.#world;
+    const { random, plan, scheduler, healed, coverage } = this.#world;
     this.#set = null;
     if (scheduler.now < this.#notBefore) {
       this.#arm(this.#notBefore - scheduler.now + alarmMsMin, 0);
       return;
     }
     if (!healed && random.chance(plan.clock.alarmMissing)) {
-      marks.count("fault: alarm missing");
+      coverage.count("fault: alarm missing");
       return;
     }
     if (!healed && random.chance(plan.clock.alarmDoubled)) {
-      marks.count("fault: alarm doubled");
+      coverage.count("fault: alarm doubled");
       scheduler.after(random.float() * plan.clock.alarmLateMsMax, this.#ring);
     }
     this.#ring();
   }
 
   #error(): number {
-    const { random, plan, healed, marks } = this.#world;
+    const { random, plan, healed, coverage } = this.#world;
     const { alarmLate, alarmLateMsMax, alarmEarly } = plan.clock;
     if (healed) return 0;
     if (random.chance(alarmLate)) {
-      marks.count("fault: alarm late");
+      coverage.count("fault: alarm late");
       return random.float() * alarmLateMsMax;
     }
     if (!random.chance(alarmEarly)) return 0;
-    marks.count("fault: alarm early");
+    coverage.count("fault: alarm early");
     return -random.float() * alarmLateMsMax;
   }
 }

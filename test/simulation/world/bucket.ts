@@ -48,9 +48,9 @@ export class Bucket {
   }
 
   #arrived(bytes: Uint8Array): Uint8Array {
-    const { healed, random, plan, marks } = this.#world;
+    const { healed, random, plan, coverage } = this.#world;
     if (healed || !random.chance(plan.archive.damage)) return bytes;
-    marks.count("fault: bytes of the archive damaged");
+    coverage.count("fault: bytes of the archive damaged");
     return withWrongBit(bytes, random);
   }
 
@@ -76,7 +76,7 @@ export class Bucket {
 
   /** `done` gets undefined if no answer came in time. The call may take effect all the same, also later. */
   #call<T>({ leave, back }: Way, effect: () => T, done: (result: T | undefined) => void): void {
-    const { random, scheduler, plan, healed, marks } = this.#world;
+    const { random, scheduler, plan, healed, coverage } = this.#world;
     const { loss, lostAnswer, doubling, slow, timeoutMs } = plan.archive;
     let isOver = false;
     const settle = (result: T | undefined): void => {
@@ -88,7 +88,7 @@ export class Bucket {
     const timer = scheduler.after(timeoutMs, () => settle(undefined));
     const strikes = (chance: number, fault: string): boolean => {
       const doesStrike = !healed && random.chance(chance);
-      if (doesStrike) marks.count(`fault: ${fault}`);
+      if (doesStrike) coverage.count(`fault: ${fault}`);
       return doesStrike;
     };
     leave(() => {

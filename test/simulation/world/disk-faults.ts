@@ -20,14 +20,14 @@ export class DiskFaults {
   }
 
   draw(): Fault {
-    const { random, plan, healed, marks, scheduler } = this.#world;
+    const { random, plan, healed, coverage, scheduler } = this.#world;
     if (scheduler.now < this.#fullUntil) {
-      marks.count("reached: a write met a full disk");
+      coverage.count("reached: a write met a full disk");
       return "before";
     }
     if (healed || !random.chance(plan.disk.exception)) return "none";
     const fault = random.pick(["before", "after"] as const);
-    marks.count(`fault: storage exception ${fault} the write`);
+    coverage.count(`fault: storage exception ${fault} the write`);
     return fault;
   }
 }

@@ -8,8 +8,8 @@ import {
   type HardState,
   type Index,
   noSnapshot,
-  type SleepMark,
-  type SnapshotMark,
+  type SleepState,
+  type SnapshotMetadata,
   type Term,
 } from "../../../src/core/raft/types.ts";
 import type {
@@ -43,20 +43,20 @@ export interface Written {
 export class Image {
   readonly log = new ChainedLog();
   hardState: HardState = { currentTerm: 0, votedFor: null };
-  sleepMark: SleepMark | null = null;
+  sleepState: SleepState | null = null;
   /** The configurations of the log, in order. */
   configurations: IndexedConfiguration[] = [];
-  snapshot: SnapshotMark = noSnapshot;
+  snapshot: SnapshotMetadata = noSnapshot;
 
   apply({ persist, filled, chains }: Written): void {
     if (persist.hardState !== null) this.hardState = persist.hardState;
-    if (persist.sleep !== null) this.sleepMark = persist.sleep === "awake" ? null : persist.sleep;
+    if (persist.sleep !== null) this.sleepState = persist.sleep === "awake" ? null : persist.sleep;
     const { truncateFrom, snapshot } = persist;
     if (truncateFrom !== null) {
       this.log.truncate(truncateFrom);
       this.configurations = this.configurations.filter(({ index }) => index < truncateFrom);
     }
-    if (snapshot !== null) this.snapshot = snapshot.mark;
+    if (snapshot !== null) this.snapshot = snapshot.metadata;
     for (const { entry, chain } of filled) this.log.push(entry.term, chain);
     this.configurations.push(...configurationsIn(filled.map(({ entry }) => entry)));
     for (const [i, entry] of persist.append.entries()) this.log.push(entry.term, chains[i] as Chain);
@@ -66,7 +66,7 @@ export class Image {
   become(other: Image): void {
     this.hardState = other.hardState;
     this.snapshot = other.snapshot;
-    this.sleepMark = other.sleepMark;
+    this.sleepState = other.sleepState;
     this.log.become(other.log);
     this.configurations = [...other.configurations];
   }
@@ -117,7 +117,7 @@ export class Disk implements Storage {
   persisted = 0;
   /** The last unit that is on disk. */
   durableUnit = this.#database.written;
-  /** The mark of the last snapshot for which it reported that no dead rows are left. */
+  /** The index of the last snapshot for which it reported that no dead rows are left. */
   #cleanTo = 0;
   #checkedUnit = 0;
 
@@ -165,7 +165,7 @@ export class Disk implements Storage {
   /** Whether the storage gives back what was written. */
   isSound(): boolean {
     const boot = this.#inner.load();
-    const { log, hardState, sleepMark, snapshot } = this.onDisk;
+    const { log, hardState, sleepState, snapshot } = this.onDisk;
     if (boot === null) return log.lastIndex === 0;
     return (
       boot.snapshot.index === snapshot.index &&
@@ -173,7 +173,7 @@ export class Disk implements Storage {
       boot.snapshot.readableIndex === snapshot.readableIndex &&
       boot.hardState.currentTerm === hardState.currentTerm &&
       boot.hardState.votedFor === hardState.votedFor &&
-      isSameMark(boot.sleepMark, sleepMark) &&
+      isSameSleep(boot.sleepState, sleepState) &&
       boot.lastIndex === log.lastIndex &&
       boot.lastTerm === log.terms[log.lastIndex]
     );
@@ -191,7 +191,7 @@ export class Disk implements Storage {
     const { log } = this.written;
     const from = persist.truncateFrom ?? log.lastIndex + 1;
     const filled: Link[] = [];
-    for (let i = from; i <= (persist.snapshot?.mark.index ?? 0); i++)
+    for (let i = from; i <= (persist.snapshot?.metadata.index ?? 0); i++)
       filled.push(this.#observer.committed(i));
     let chain = filled.at(-1)?.chain ?? (log.chains[from - 1] as Chain);
     const chains = persist.append.map((entry) => {
@@ -371,7 +371,7 @@ export class Disk implements Storage {
   }
 }
 
-function isSameMark(a: SleepMark | null, b: SleepMark | null): boolean {
+function isSameSleep(a: SleepState | null, b: SleepState | null): boolean {
   if (a === null || b === null) return a === b;
   return (
     a.term === b.term &&

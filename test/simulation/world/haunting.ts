@@ -105,7 +105,7 @@ export class Haunting {
     } catch (error) {
       if (!(error instanceof Superseded || (mayBeContradicted && error instanceof InvariantError)))
         throw error;
-      this.#world.marks.count("reached: a superseded object found out");
+      this.#world.coverage.count("reached: a superseded object found out");
       this.end();
     } finally {
       this.isUnderWay = false;

@@ -263,7 +263,7 @@ export class Machine implements Host {
 
   /** The members that this node may probe in its sleep. */
   get #sleepsWithout(): readonly NodeId[] {
-    return this.#haunting.isUnderWay ? [] : (this.storage.written.sleepMark?.absent ?? []);
+    return this.#haunting.isUnderWay ? [] : (this.storage.written.sleepState?.absent ?? []);
   }
 
   #ring(): void {

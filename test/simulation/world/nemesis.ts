@@ -71,10 +71,10 @@ export class Nemesis {
 
   #repeat(meanMs: number, name: string, strike: () => void): void {
     if (meanMs === 0) return;
-    const { random, scheduler, marks, trace } = this.#world;
+    const { random, scheduler, coverage, trace } = this.#world;
     scheduler.after(meanMs * 2 * random.float(), () => {
       if (this.#world.healed) return;
-      marks.count(`fault: ${name}`);
+      coverage.count(`fault: ${name}`);
       trace.say(scheduler.now, () => `fault: ${name}`);
       strike();
       this.#repeat(meanMs, name, strike);

@@ -57,15 +57,15 @@ export class Network implements Wire {
     const call = new Call(this, this.#world, from, to);
     const delay = this.inspect(from, messages);
     call.deliver(messages, delay);
-    const { random, plan, healed, marks, scheduler } = this.#world;
+    const { random, plan, healed, coverage, scheduler } = this.#world;
     if (healed) return;
     if (random.chance(plan.network.doubling)) {
-      marks.count("fault: call doubled");
+      coverage.count("fault: call doubled");
       call.deliver(messages, delay);
     }
     this.#past[random.below(pastMax)] = { from, to, messages };
     if (random.chance(plan.network.replay)) {
-      marks.count("fault: call replayed late");
+      coverage.count("fault: call replayed late");
       const later = random.float() ** 2 * plan.options.electionTimeoutMs * 20;
       scheduler.after(later, () => new Call(this, this.#world, from, to).deliver(messages, 0));
     }
@@ -124,14 +124,14 @@ export class Network implements Wire {
 
   /** Carries something over a link, unless it gets lost. */
   travel(from: NodeId, to: NodeId, arrive: () => void, delayMs = 0): void {
-    const { random, plan, healed, marks, scheduler } = this.#world;
+    const { random, plan, healed, coverage, scheduler } = this.#world;
     const loss = from === outside || to === outside ? plan.clients.loss : plan.network.loss;
     if (!healed && random.chance(loss)) {
-      marks.count("fault: message lost");
+      coverage.count("fault: message lost");
       return;
     }
     scheduler.after(this.#latency() + delayMs, () => {
-      if (this.#cuts.has(linkOf(from, to))) marks.count("fault: message cut off");
+      if (this.#cuts.has(linkOf(from, to))) coverage.count("fault: message cut off");
       else arrive();
     });
   }
@@ -164,12 +164,12 @@ class Call {
   }
 
   deliver(messages: readonly Message[], delayMs: number): void {
-    const { random, plan, healed, marks } = this.#world;
+    const { random, plan, healed, coverage } = this.#world;
     const target = this.#network.machine(this.#to);
     const respond = (answers: readonly Message[]): void => {
       const delay = this.#network.inspect(target, answers);
       if (!healed && random.chance(plan.network.lostResponse))
-        marks.count("fault: call failed after delivery");
+        coverage.count("fault: call failed after delivery");
       else this.#network.travel(this.#to, this.#from.id, () => this.#settle(answers), delay);
     };
     const arriving = this.#damaged(messages);
@@ -177,9 +177,9 @@ class Call {
   }
 
   #damaged(messages: readonly Message[]): readonly Message[] {
-    const { random, plan, healed, marks } = this.#world;
+    const { random, plan, healed, coverage } = this.#world;
     if (healed || !messages.some(hasEntries) || !random.chance(plan.network.damage)) return messages;
-    marks.count("fault: entry damaged on its way");
+    coverage.count("fault: entry damaged on its way");
     return messages.map((message) => (hasEntries(message) ? damage(message, random) : message));
   }
 

@@ -14,7 +14,7 @@ export function interfere(machine: Machine, random: Random): void {
   const status = machine.status;
   if (!machine.isUp || status === null) return;
   const before = essence(machine, status);
-  const { sleepMark } = machine.storage.written;
+  const { sleepState } = machine.storage.written;
   const message = drawMessage(random, status);
   const said = (): string => `a non-member's ${message.type} of term ${message.term} to node ${machine.id}`;
   machine.receive([message], (answers) =>
@@ -23,19 +23,19 @@ export function interfere(machine: Machine, random: Random): void {
   // Any step may compact, and meet a disk fault.
   if (machine.status === null) return;
   const after = essence(machine, machine.status);
-  const sleepsOn = sleepMark === null || machine.storage.written.sleepMark === sleepMark;
+  const sleepsOn = sleepState === null || machine.storage.written.sleepState === sleepState;
   require(sleepsOn, "deafness to non-members", () => `${said()} woke it`);
   require(after === before, "deafness to non-members", () => `${said()} changed ${before} to ${after}`);
 }
 
 function essence({ storage }: Machine, status: Status): string {
   const { role, currentTerm, leader, commitIndex, lastIndex, lastTerm, configurationIndex, phase } = status;
-  const { hardState, sleepMark } = storage.written;
+  const { hardState, sleepState } = storage.written;
   // Once it is time, a leader sweeps its logs and falls asleep in the next step, whatever that is.
   const leads = role === "leader";
   const log = { commitIndex, ...(leads ? {} : { lastIndex, lastTerm }), configurationIndex };
-  const sleeps = leads ? null : sleepMark;
-  return JSON.stringify({ phase, role, currentTerm, leader, ...log, hardState, sleepMark: sleeps });
+  const sleeps = leads ? null : sleepState;
+  return JSON.stringify({ phase, role, currentTerm, leader, ...log, hardState, sleepState: sleeps });
 }
 
 /** It has no configuration to show. All else is what would persuade a node most. */

@@ -8,17 +8,17 @@ import { drawPlan } from "./draw-plan.ts";
 import { OutputGate } from "./output-gate.ts";
 import { Random } from "./random.ts";
 import { Scheduler } from "./scheduler.ts";
-import { Marks, Trace } from "./trace.ts";
+import { Coverage, Trace } from "./trace.ts";
 
 /** A gate over the disk of a member, and what came out of the gate. */
 function setUp() {
   const plan = drawPlan(1);
-  const marks = new Marks();
-  const oracle = new Oracle(plan.options, marks);
+  const coverage = new Coverage();
+  const oracle = new Oracle(plan.options, coverage);
   const scheduler = new Scheduler();
   const world = {
     plan,
-    marks,
+    coverage,
     oracle,
     scheduler,
     random: new Random(1),

@@ -45,7 +45,7 @@ export class OutputGate {
   }
 
   crash(): void {
-    if (this.#held.length > 0) this.#world.marks.count("reached: a crash took what was held back");
+    if (this.#held.length > 0) this.#world.coverage.count("reached: a crash took what was held back");
     this.#held = [];
     this.#syncs = [];
     this.#flush?.cancel();
@@ -70,11 +70,11 @@ export class OutputGate {
   }
 
   #flushMs(): number {
-    const { random, plan, healed, marks } = this.#world;
+    const { random, plan, healed, coverage } = this.#world;
     const { syncMsMin, syncMsMax, stall, stallMsMax } = plan.disk;
     const usual = syncMsMin + random.float() * (syncMsMax - syncMsMin);
     if (healed || !random.chance(stall)) return usual;
-    marks.count("fault: disk stalled");
+    coverage.count("fault: disk stalled");
     return usual + random.float() * stallMsMax;
   }
 

@@ -24,7 +24,7 @@ export class Trace {
 }
 
 /** How often each fault struck, and how often each state worth reaching was reached. */
-export class Marks {
+export class Coverage {
   readonly counts = new Map<string, number>();
 
   count(name: string, times = 1): void {

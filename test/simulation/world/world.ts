@@ -2,7 +2,7 @@ import type { Oracle } from "../checks/oracle.ts";
 import type { Plan } from "./plan.ts";
 import type { Random } from "./random.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { Marks, Trace } from "./trace.ts";
+import type { Coverage, Trace } from "./trace.ts";
 
 /** What all parts of a run share. */
 export interface World {
@@ -10,7 +10,7 @@ export interface World {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly trace: Trace;
-  readonly marks: Marks;
+  readonly coverage: Coverage;
   readonly oracle: Oracle;
   /** Set when the faults are over: from then on nothing fails. */
   healed: boolean;

@@ -204,7 +204,7 @@ export class FakeNodes implements Nodes {
   compact(shard: string): void {
     const storage = this.#log(shard);
     const index = toIndex(lastIndexOf(storage) - 1);
-    const snapshot = { mark: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
+    const snapshot = { metadata: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
     storage.write(persist({ snapshot }));
     storage.removeDead(Number.POSITIVE_INFINITY);
   }

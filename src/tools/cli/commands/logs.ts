@@ -29,8 +29,8 @@ export const logs = commandSet("List, create, change and delete logs.", {
       for await (const log of sort === undefined ? logs : await sorted(logs, sort)) {
         hasSome = true;
         // In a pipe a line must stay a name, so that the next program can use it.
-        const mark = log.public && process.stdout.isTTY ? "  (public)" : "";
-        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + mark);
+        const tag = log.public && process.stdout.isTTY ? "  (public)" : "";
+        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + tag);
       }
       if (!hasSome)
         say(prefix === "" ? "There are no logs." : `There are no logs whose names begin with ${prefix}`);

@@ -107,7 +107,7 @@ function roleOf({ state, role, part }: ClusterMember): string {
   return name === "leader" ? styled("green", name) : name;
 }
 
-const marks = { well: ["green", "ok"], warning: ["yellow", "look"], down: ["red", "wrong"] } as const;
+const labels = { well: ["green", "ok"], warning: ["yellow", "look"], down: ["red", "wrong"] } as const;
 
 export const doctor = command({
   about:
@@ -122,8 +122,8 @@ export const doctor = command({
 });
 
 function checkText({ what, level, text }: Check): string {
-  const [colour, mark] = marks[level];
-  return `${styled(colour, mark.padEnd(5))}  ${what.padEnd(7)}  ${text}`;
+  const [colour, label] = labels[level];
+  return `${styled(colour, label.padEnd(5))}  ${what.padEnd(7)}  ${text}`;
 }
 
 /** One finding about a deployment, and what to do about it. */

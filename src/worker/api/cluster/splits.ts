@@ -86,7 +86,7 @@ export const growthOutput = z.object({
     .describe("Only while a split is under way."),
   overload: z
     .object({
-      mark: z
+      threshold: z
         .enum(["load", "storage"])
         .describe("`load`: more than 300 writes a second. `storage`: half of it is used."),
       reason: z
@@ -96,7 +96,7 @@ export const growthOutput = z.object({
         ),
     })
     .optional()
-    .describe("Only if the shard has been over a mark for minutes, and does not split by itself."),
+    .describe("Only if the shard has been over a threshold for minutes, and does not split by itself."),
 });
 
 /** What the leader says of its shard's splits. Without a leader, any member's split counts. */

@@ -130,7 +130,7 @@ const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
   ),
   gauge(
     "overloaded",
-    "1 if the shard is over a mark of load or storage, and does not split by itself.",
+    "1 if the shard is over its load or storage threshold, and does not split by itself.",
     ({ overload }) => overload && [{ labels: overload, value: 1 }],
   ),
 ];

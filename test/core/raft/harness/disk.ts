@@ -10,8 +10,8 @@ import {
   type LogReader,
   type NodeId,
   noSnapshot,
-  type SleepMark,
-  type SnapshotMark,
+  type SleepState,
+  type SnapshotMetadata,
   type Term,
   toIndex,
 } from "../../../../src/core/raft/types.ts";
@@ -20,8 +20,8 @@ import { entriesOf } from "./entries.ts";
 /** All that a node stores, as immutable values, so that the written and the durable state can differ. */
 export interface Image {
   readonly hardState: HardState;
-  readonly sleepMark: SleepMark | null;
-  readonly snapshot: SnapshotMark;
+  readonly sleepState: SleepState | null;
+  readonly snapshot: SnapshotMetadata;
   /** In order. Up to the snapshot's end some may be missing. */
   readonly log: readonly Entry[];
 }
@@ -34,7 +34,7 @@ export function imageOf(
 ): Image {
   return {
     hardState: { currentTerm, votedFor },
-    sleepMark: null,
+    sleepState: null,
     snapshot: noSnapshot,
     log: entriesOf(terms),
   };
@@ -83,8 +83,8 @@ export class Disk implements LogReader {
 
   /** Starts a core from what is written. */
   boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
-    const { hardState, sleepMark, snapshot } = this.written;
-    const stored = { hardState, sleepMark, snapshot, ...endOf(this.written) };
+    const { hardState, sleepState, snapshot } = this.written;
+    const stored = { hardState, sleepState, snapshot, ...endOf(this.written) };
     const base = { configuration, index: toIndex(0) };
     return new Raft({ id, options, random, trace, base, log: this, ...stored }, now);
   }
@@ -141,8 +141,8 @@ function imageAfter(image: Image, { hardState, sleep, truncateFrom, snapshot, ap
   const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
   return {
     hardState: hardState ?? image.hardState,
-    sleepMark: sleep === "awake" ? null : (sleep ?? image.sleepMark),
-    snapshot: snapshot?.mark ?? image.snapshot,
+    sleepState: sleep === "awake" ? null : (sleep ?? image.sleepState),
+    snapshot: snapshot?.metadata ?? image.snapshot,
     log: [...kept, ...(snapshot?.rows ?? []), ...append],
   };
 }

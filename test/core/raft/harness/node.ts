@@ -2,7 +2,7 @@ import { firstFormat } from "../../../../src/core/raft/format.ts";
 import type { Message } from "../../../../src/core/raft/messages.ts";
 import type { Progress } from "../../../../src/core/raft/progress.ts";
 import type { Raft } from "../../../../src/core/raft/raft.ts";
-import type { ConfirmedRead, DurableMark, Persist } from "../../../../src/core/raft/ready.ts";
+import type { ConfirmedRead, Persist, WritePosition } from "../../../../src/core/raft/ready.ts";
 import type { Leader } from "../../../../src/core/raft/state.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../../src/core/raft/types.ts";
 import { type CoreSetup, Disk, type Effects, type Image } from "./disk.ts";
@@ -160,17 +160,17 @@ export class TestNode {
   }
 
   /** A completion that the test delivers later. */
-  reportDurable(mark: DurableMark): void {
-    this.#input((raft) => raft.durable(mark, this.now));
+  reportDurable(position: WritePosition): void {
+    this.#input((raft) => raft.durable(position, this.now));
   }
 
   /** All writes are durable: messages that waited leave, and the core is notified. */
   sync(): void {
     while (this.#held.length > 0) {
-      const mark = this.raft.mark();
+      const position = this.raft.writePosition();
       const hadWrite = this.#held.some(({ writes }) => writes.length > 0);
       this.letOut();
-      if (hadWrite) this.#run((raft) => raft.durable(mark, this.now));
+      if (hadWrite) this.#run((raft) => raft.durable(position, this.now));
     }
   }
 

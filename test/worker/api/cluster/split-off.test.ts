@@ -88,7 +88,7 @@ test("nothing starts empty nodes in a shard that was split off and has lost its 
 
 test("the status and the metrics say why an overloaded shard does not split", async () => {
   const api = await afterSplits();
-  const overload = { mark: "load", reason: "uneven" } as const;
+  const overload = { threshold: "load", reason: "uneven" } as const;
   report(api, "main~c", { overload });
   const { json } = await api.send("GET", cluster);
   expect(json.shards.map((shard: { overload?: object }) => shard.overload)).toEqual([
@@ -97,7 +97,7 @@ test("the status and the metrics say why an overloaded shard does not split", as
     overload,
   ]);
   expect((await api.send("GET", "/metrics")).text).toContain(
-    'timberline_shard_overloaded{cluster="main",shard="c",mark="load",reason="uneven"} 1\n',
+    'timberline_shard_overloaded{cluster="main",shard="c",threshold="load",reason="uneven"} 1\n',
   );
 });
 
