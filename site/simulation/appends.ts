@@ -147,7 +147,7 @@ function viewOf(batches: readonly Batch[]): LogView {
     incarnation: () => incarnation,
     incarnationOf: () => incarnation,
     forksOf: () => [],
-    volumes: () => [],
+    segments: () => [],
     document: () => null,
     documentChangedAt: () => 0,
     tail: () => tail,

@@ -45,7 +45,7 @@ export interface Purged {
   /** How many nodes were erased. */
   readonly nodes: number;
   /** How many objects were deleted from the archive. */
-  readonly volumes: number;
+  readonly segments: number;
 }
 
 /** The options of a request about the nodes of one shard. */
@@ -162,7 +162,7 @@ export class Cluster {
   /**
    * Erases a cluster that the Worker served before its variable `CLUSTER` was changed, and its archive. **That can't be undone.**
    * Backups stay. The name that is in use gets the problem `cluster-in-use`. After a failure, call it again.
-   * @example const { nodes, volumes } = await cluster.purge("main");
+   * @example const { nodes, segments } = await cluster.purge("main");
    */
   purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
     const question = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };

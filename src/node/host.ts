@@ -59,7 +59,7 @@ export interface NodeParts {
 }
 
 /**
- * Where volumes are kept: objects outside the cluster, which never change once they are written. Each call returns at once,
+ * Where segments are kept: objects outside the cluster, which never change once they are written. Each call returns at once,
  * and calls back once, in bounded time. A call that failed may still take effect, also much later.
  */
 export interface ObjectStore {

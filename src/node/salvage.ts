@@ -57,7 +57,7 @@ function splitsOf(storage: Storage): Salvaged["splits"] {
   }
 }
 
-/** Answers with the batches of one part of a volume. It needs no row, because any row may be damaged. */
+/** Answers with the batches of one part of a segment. It needs no row, because any row may be damaged. */
 export function salvagePart(
   { archive }: Host,
   { name, offset, part }: SalvagePartRequest,

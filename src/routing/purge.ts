@@ -12,7 +12,7 @@ export interface Purged {
   /** The ids of the shards that had nodes, in the order of their slots. */
   readonly shards: readonly string[];
   readonly nodes: number;
-  readonly volumes: number;
+  readonly segments: number;
 }
 
 /**
@@ -25,10 +25,10 @@ export async function purgeCluster(call: Call, cluster: Shard): Promise<Purged> 
   // The dispatcher refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
   await eraseDispatcher(dispatchersOf(env), cluster);
   const erased = await new Eraser(call, cluster).eraseAll();
-  // Only now no leader writes volumes any more.
-  const volumes = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;
+  // Only now no leader writes segments any more.
+  const segments = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;
   await eraseJurisdictionRecords(env, cluster.name);
-  return { ...erased, volumes };
+  return { ...erased, segments };
 }
 
 /** Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a member or split meanwhile. */
@@ -50,7 +50,7 @@ class Eraser {
   }
 
   /** Goes on until a whole round finds no node. Only a node sets up others, so none comes after that. */
-  async eraseAll(): Promise<Omit<Purged, "volumes">> {
+  async eraseAll(): Promise<Omit<Purged, "segments">> {
     for (let before = -1; before < this.#erased.length; ) {
       before = this.#erased.length;
       this.#begun.clear();

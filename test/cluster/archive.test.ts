@@ -15,7 +15,7 @@ const count = (10 * storageBytesMax) / recordBytes;
 const vars = {
   STORAGE_MAX_BYTES: String(storageBytesMax),
   ARCHIVE_AFTER_BYTES: "200000",
-  ARCHIVE_VOLUME_BYTES: "400000",
+  ARCHIVE_SEGMENT_BYTES: "400000",
 };
 const cluster = useCluster({ vars });
 

@@ -8,10 +8,10 @@ import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, send } from "./requests.ts";
 
 /** A restart with another `CLUSTER` is a deployment. */
-const vars = { CLUSTER: "main", SHARDS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_VOLUME_BYTES: "2000" };
+const vars = { CLUSTER: "main", SHARDS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_SEGMENT_BYTES: "2000" };
 const cluster = useCluster({ vars });
 
-const volumes = (): readonly string[] => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs"));
+const segments = (): readonly string[] => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs"));
 const textOf = (seq: number): string => `${seq}`.padEnd(1_000, ".");
 
 /** Writes a log, and waits until some of it is in the archive. */
@@ -35,7 +35,7 @@ function holding(className: string): number {
 test("`purge` erases an old cluster with a lost majority and its archive, and nothing of the new one", async () => {
   const { url } = cluster;
   await fill();
-  const old = volumes();
+  const old = segments();
   for (const id of [2, 3])
     await fetch(`${url}/v1/local/nodes/${id}/abort?erase=true&shard=8`, { method: "POST" });
   await cluster.stop();
@@ -49,12 +49,14 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   expect((await program.run("purge", "main2", "--confirm", "main2")).stderr).toContain("this Worker serves");
   expect(await program.run("purge", "main", "--confirm", "main")).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/^Erased main: \d nodes in 2 shards, and [1-9]\d* volumes? of the archive/),
+    stdout: expect.stringMatching(
+      /^Erased main: \d nodes in 2 shards, and [1-9]\d* segments? of the archive/,
+    ),
   });
   expect((await program.run("purge", "main", "--confirm", "main")).stdout).toContain("Nothing was erased");
 
   // The local bucket removes its files after it has answered.
-  await expect.poll(() => volumes().filter((file) => old.includes(file))).toEqual([]);
+  await expect.poll(() => segments().filter((file) => old.includes(file))).toEqual([]);
   const texts: (string | undefined)[] = [];
   for await (const { data } of new Timberline({ url }).log("a").read()) texts.push(data);
   expect(texts).toEqual(Array.from({ length: 10 }, (_, seq) => textOf(seq)));

@@ -80,7 +80,7 @@ test.each([
   const vars: Record<string, string> = {
     SHARDS: "4",
     ARCHIVE_AFTER_BYTES: "40000",
-    ARCHIVE_VOLUME_BYTES: "60000",
+    ARCHIVE_SEGMENT_BYTES: "60000",
   };
   const entryPoint = fileURLToPath(new URL("../monitoring/worker/worker.ts", import.meta.url));
   const cluster = new LocalCluster({ vars, entryPoint });

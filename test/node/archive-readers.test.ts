@@ -10,11 +10,11 @@ import { appendTo } from "./storage/fixture.ts";
 
 const partBytes = 200_000;
 
-/** A node whose log "a" begins with a small record, in a large part of a volume. */
+/** A node whose log "a" begins with a small record, in a large part of a segment. */
 function archived() {
   const bucket = new MemoryBucket();
   const times = { lookMs: 0, retryMs: 500, patrolMs: 1_000_000 };
-  const sizes = { volumeBytes: 2 * partBytes, partBytes: 2 * partBytes };
+  const sizes = { segmentBytes: 2 * partBytes, partBytes: 2 * partBytes };
   const archive = { rule: { afterBytes: 1, afterAgeMs: null }, ...sizes, ...times };
   const node = new Leader([1], bucket, { ...options, requestsMax: 100, readersMax: 100, archive });
   const batches = [1, partBytes, partBytes].map((bytes) => appendTo("a", { bytes }));

@@ -15,7 +15,7 @@ import { Trio } from "./trio.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
-  ...{ volumeBytes: 100, partBytes: 60, lookMs: 0, retryMs: 500, patrolMs: 5_000 },
+  ...{ segmentBytes: 100, partBytes: 60, lookMs: 0, retryMs: 500, patrolMs: 5_000 },
 };
 
 /** A cluster of one node with an archive. */
@@ -107,20 +107,20 @@ it("a leader without peers sets no alarm in the past while it waits for the buck
 });
 
 describe("old records", () => {
-  it("go into volumes of about the size that is set, also if their entries are far larger than they are", () => {
+  it("go into segments of about the size that is set, also if their entries are far larger than they are", () => {
     const producer = (seq: number) => ({ id: "p".repeat(255), epoch: 0, seq });
     const appends = Array.from({ length: 60 }, (_, seq) =>
       appendTo("a", { bytes: 1, producer: producer(seq) }),
     );
     const cluster = new Archived([createCommand("a"), ...appends]).rest();
-    const volumes = cluster.view.volumes(cluster.page("a").log, 0, 100);
-    const sizes = volumes.map(({ parts }) => parts.reduce((sum, { length }) => sum + length, 0));
+    const segments = cluster.view.segments(cluster.page("a").log, 0, 100);
+    const sizes = segments.map(({ parts }) => parts.reduce((sum, { length }) => sum + length, 0));
     expect(sizes.length).toBeGreaterThan(0);
     expect(Math.max(...sizes)).toBeLessThan(1_000);
     expect(cluster.page("a")).toMatchObject({ from: 0, next: 60 });
   });
 
-  it("count for their tenant while a fork reads a part of their volume", () => {
+  it("count for their tenant while a fork reads a part of their segment", () => {
     const cluster = filled();
     const { bytes } = cluster.view.tail(cluster.page("a").log);
     cluster.do(forkOf("a", "a2"));
@@ -131,13 +131,13 @@ describe("old records", () => {
     expect(usage.bytes).toBe(2 * ITEM_BYTES + bytes);
   });
 
-  it("move to volumes, and their rows go", () => {
+  it("move to segments, and their rows go", () => {
     const cluster = filled();
-    const [volumes, archived] = [cluster.bucket.objects.size, cluster.archived("a")];
-    expect([volumes, archived]).toEqual([2, 24]);
+    const [segments, archived] = [cluster.bucket.objects.size, cluster.archived("a")];
+    expect([segments, archived]).toEqual([2, 24]);
     // Rows go once their entry and another one are compacted.
     for (const command of [createCommand("b"), createCommand("c"), createCommand("d")]) cluster.do(command);
-    expect(cluster.rest().rows).toBe(volumes + (40 - archived) / 2 + 3);
+    expect(cluster.rest().rows).toBe(segments + (40 - archived) / 2 + 3);
     expect(cluster.page("a")).toMatchObject({ from: 0, next: 40, tail: 40, complete: true });
   });
 
@@ -192,7 +192,7 @@ describe("old records", () => {
     );
   });
 
-  it("are read by a fork that begins in the middle of a volume, also once its source is deleted", () => {
+  it("are read by a fork that begins in the middle of a segment, also once its source is deleted", () => {
     const cluster = filled();
     const before = cluster.page("a", { at: "earliest" }, { until: 11 });
     cluster.do(forkOf("a", "f", 11));
@@ -205,7 +205,7 @@ describe("old records", () => {
     expect(cluster.rest().bucket.objects.size).toBe(0);
   });
 
-  it("go with a trim, one volume after the other", () => {
+  it("go with a trim, one segment after the other", () => {
     const cluster = filled();
     const trimmed = (before: number): number => {
       cluster.do({ kind: "trim", name: "a", before });
@@ -215,7 +215,7 @@ describe("old records", () => {
     expect(cluster.page("a")).toMatchObject({ from: 39, earliest: 39, next: 40 });
   });
 
-  it("go with their log, and a new log of its name has volumes of its own", () => {
+  it("go with their log, and a new log of its name has segments of its own", () => {
     const cluster = filled();
     cluster.do({ kind: "delete", name: "a" });
     expect(cluster.rest().bucket.objects.size).toBe(0);
@@ -280,7 +280,7 @@ describe("an object that no entry is about", () => {
   });
 });
 
-it("volumes of a log that was deleted while a member was absent go when it is back, also after a sleep", () => {
+it("segments of a log that was deleted while a member was absent go when it is back, also after a sleep", () => {
   const trio = new Trio({ ...plainOptions, sleepAfterMs: 1, archive: { ...archive, patrolMs: 1e9 } });
   const bucket = new MemoryBucket();
   // No patrol comes to help.

@@ -212,13 +212,13 @@ describe("a split", () => {
     fleet.ask("main/1", doing(createCommand(BACKUPS_LOG)));
     for (let at = 0; at < 4; at += 1) fleet.ask("main/1", doing(appendTo(BACKUPS_LOG, { bytes: 60 })));
     fleet.until(() => bucket.objects.size > 0);
-    const [volume = ""] = bucket.objects.keys();
-    const orphan = volume.replace(/^\w+\/\d+/, `1fff/${"1".padStart(16, "0")}`);
+    const [segment = ""] = bucket.objects.keys();
+    const orphan = segment.replace(/^\w+\/\d+/, `1fff/${"1".padStart(16, "0")}`);
     bucket.objects.set(orphan, new Uint8Array(1));
     for (let at = 0; at < 9; at += 1) fleet.ask("main~1/1", doing(createCommand(`log-${at}`), 0x1000));
     fleet.until(() => !bucket.objects.has(orphan));
     fleet.pass(4 * archive.patrolMs);
-    expect(bucket.objects.has(volume)).toBe(true);
+    expect(bucket.objects.has(segment)).toBe(true);
   });
 });
 

@@ -15,7 +15,7 @@ let aheadMs: number;
 
 const sendJson = (to: string, body: object) => nodes.isolate().sendJson("POST", to, body);
 
-/** Each batch fills a volume. Returns the position of the batch, or the status of its refusal. */
+/** Each batch fills a segment. Returns the position of the batch, or the status of its refusal. */
 async function send(seq: number): Promise<string> {
   const tuple = { "Producer-Id": "sensor", "Producer-Epoch": "0", "Producer-Seq": `${seq}` };
   const body = JSON.stringify({ records: [{ data: ".".repeat(700) }] });
@@ -42,7 +42,7 @@ beforeEach(async () => {
   vi.spyOn(FakeHost.prototype, "now").mockImplementation(function (this: FakeHost) {
     return now.call(this) + aheadMs;
   });
-  const archive = { ...options.archive, volumeBytes: 600, partBytes: 600 };
+  const archive = { ...options.archive, segmentBytes: 600, partBytes: 600 };
   nodes = new FleetNodes({ archive }, new MemoryBucket());
   await nodes.isolate().sendJson("PUT", path, { archive: { after_bytes: 1 } });
   for (const seq of [0, 1, 2]) await send(seq);

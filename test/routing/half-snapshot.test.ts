@@ -18,7 +18,7 @@ const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).js
 /** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  const archive = { ...options.archive, volumeBytes: 1_500, partBytes: 1_500, patrolMs: 3_000 };
+  const archive = { ...options.archive, segmentBytes: 1_500, partBytes: 1_500, patrolMs: 3_000 };
   const small = { sleepAfterMs: 0, appendBytesMax: 2_000, inflightMax: 1, archive };
   nodes = new FleetNodes(small, new MemoryBucket());
   api = nodes.isolate();
@@ -81,7 +81,7 @@ describe("a leader whose snapshot lacks a log's state, because a later entry has
   });
 });
 
-test("such a leader keeps the log's volumes while a new member has only that snapshot", async () => {
+test("such a leader keeps the log's segments while a new member has only that snapshot", async () => {
   const { fleet } = nodes;
   await api.sendJson("PUT", `/v1/logs/${log}`, { archive: { after_bytes: 1 } });
   fleet.pass(1_000);

@@ -93,7 +93,7 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
       "reached: a log was closed",
       "reached: a log was compacted",
       "reached: a log was forked",
-      "reached: a log was forked inside a volume",
+      "reached: a log was forked inside a segment",
       "reached: a log's time was over",
       "reached: a snapshot dropped a conflicting suffix",
       "reached: a snapshot was cut off and resumed",

@@ -23,7 +23,7 @@ test.for([
 ] as const)("a read that %s is a failure, and said", async ([, call]) => {
   const logged = vi.spyOn(console, "error").mockReturnValue();
   const { bucket, timers } = bucketOf(call);
-  const bytes = await new Promise((done) => bucket.get("volume", 0, 9, done));
+  const bytes = await new Promise((done) => bucket.get("segment", 0, 9, done));
   expect([bytes, bucket.failures, timers.length, logged.mock.calls.length]).toEqual([null, 1, 0, 1]);
   expect(bucket.isFailing).toBe(true);
   logged.mockRestore();
@@ -34,7 +34,7 @@ test("a call that takes too long fails once, whatever comes later", async () => 
   const late = Promise.withResolvers<unknown>();
   const { bucket, timers } = bucketOf(() => late.promise);
   const done = vi.fn();
-  bucket.remove(["volume"], done);
+  bucket.remove(["segment"], done);
   for (const ring of [...timers]) ring();
   late.reject(new Error("much later"));
   await Promise.allSettled([late.promise]);
@@ -44,6 +44,6 @@ test("a call that takes too long fails once, whatever comes later", async () => 
 
 test("an object that is there already is no failure", async () => {
   const { bucket } = bucketOf(() => Promise.resolve(null));
-  await new Promise<void>((done) => bucket.put("volume", new Uint8Array(1), done));
+  await new Promise<void>((done) => bucket.put("segment", new Uint8Array(1), done));
   expect(bucket.failures).toBe(0);
 });

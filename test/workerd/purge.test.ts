@@ -116,7 +116,7 @@ it("erases the nodes that a leader sets up meanwhile", async () => {
     if (isLate) await Promise.all([setUp("busy", 4), setUp("busy~c", 1)]);
     isLate = false;
   });
-  expect(await purge("busy", { NODES })).toEqual({ shards: ["0", "c"], nodes: 3, volumes: 0 });
+  expect(await purge("busy", { NODES })).toEqual({ shards: ["0", "c"], nodes: 3, segments: 0 });
 });
 
 it("erases nothing while the dispatcher still has the old name", async () => {

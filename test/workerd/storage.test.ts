@@ -91,7 +91,7 @@ describe("sqlite", () => {
       view.tail(toIndex(2));
       view.lastBatch(toIndex(2), "p");
       view.batch(toIndex(2), "p", 0, 0);
-      view.volumes(toIndex(2), 0, 9);
+      view.segments(toIndex(2), 0, 9);
       explaining.names({ prefix: "a", after: "a", limit: 9, upTo: everything });
       explaining.heads(["a"], everything);
       explaining.entries(toIndex(1), toIndex(5), 9_000);

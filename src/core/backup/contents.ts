@@ -201,7 +201,7 @@ class Incarnation {
     if (entry.kind === "alter" && entry.batch === null) this.#closedBy = entry.producer ?? this.#closedBy;
   }
 
-  /** Adds an archived row. Only its records count, because the row of their volume has a newer state. */
+  /** Adds an archived row. Only its records count, because the row of their segment has a newer state. */
   addArchived({ entry }: LogRow, late: boolean): void {
     const end = this.#place(entry, late);
     const last = this.#archived.at(-1);

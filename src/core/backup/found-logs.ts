@@ -38,7 +38,7 @@ export interface Span {
 }
 
 /**
- * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing volume leaves a gap, and a log
+ * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing segment leaves a gap, and a log
  * can't have one in its middle. The newest records stay, so that sequence numbers, producers and readers go on.
  */
 export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {

@@ -61,7 +61,7 @@ interface Rows {
   readonly entries: readonly Entry[];
 }
 
-/** Batches of one log that are in its archive. The row of their volume comes after them. */
+/** Batches of one log that are in its archive. The row of their segment comes after them. */
 interface Archived {
   readonly kind: "archived";
   readonly entries: readonly Entry[];

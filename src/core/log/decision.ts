@@ -88,7 +88,7 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
 /** The change of the state if the records before `before` are trimmed. */
 export function trimmed({ incarnation: { id, state }, view }: Subject, before: number): Partial<LogState> {
   let whole = view.batchAt(id, before - 1);
-  // One step back may not be enough: a batch of a volume can still have its row, and the batches before it none.
+  // One step back may not be enough: a batch of a segment can still have its row, and the batches before it none.
   while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }

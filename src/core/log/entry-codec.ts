@@ -17,7 +17,7 @@ import {
   unpack,
 } from "./packed.ts";
 import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
-import type { Batch, LogEntry, Volume, VolumePart } from "./types.ts";
+import type { Batch, LogEntry, Segment, SegmentPart } from "./types.ts";
 
 /** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
 const tags = {
@@ -33,7 +33,7 @@ const kinds = new Map<unknown, LogEntry["kind"]>(
   (Object.keys(tags) as LogEntry["kind"][]).map((kind) => [tags[kind], kind]),
 );
 
-const volume = tuple<Volume>({
+const segment = tuple<Segment>({
   term: toNatural,
   from: toPosition,
   until: toPosition,
@@ -58,7 +58,7 @@ const codecs = {
   delete: tuple({ name: toText, ...position, state }),
   alter: tuple({ name: toText, ...position, trims: toBoolean, state, producer: nullable(producerCodec) }),
   document: tuple({ ...position, key: toText, value: nullable(toBytes) }),
-  archive: tuple({ name: toText, ...position, state, volume }),
+  archive: tuple({ name: toText, ...position, state, segment }),
 };
 
 /** The data of a Raft entry. */
@@ -137,7 +137,7 @@ export function batchOf(entry: LogEntry): Batch | null {
   return "batch" in entry ? entry.batch : null;
 }
 
-/** The bytes of a part of a volume: entries with batches. */
+/** The bytes of a part of a segment: entries with batches. */
 export function encodePart(entries: readonly Entry[]): Uint8Array {
   return pack(entries.map(({ index, term, checksum, data }) => [index, term, checksum, data]));
 }
@@ -145,8 +145,8 @@ export function encodePart(entries: readonly Entry[]): Uint8Array {
 /** The entries of an intact part. Their data are views on `bytes`. Throws `CodecError`. */
 export const decodePart = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
 
-/** Whether these are the bytes that a volume's entry names. */
-export function isIntactPart(bytes: Uint8Array, { length, checksum }: VolumePart): boolean {
+/** Whether these are the bytes that a segment's entry names. */
+export function isIntactPart(bytes: Uint8Array, { length, checksum }: SegmentPart): boolean {
   return bytes.length === length && crc32c(bytes) === checksum;
 }
 

@@ -40,7 +40,7 @@ export interface Retention {
   readonly records: number | null;
 }
 
-/** Which records move to the archive, as soon as they fill a volume. Without any bound, the cluster's rule applies. */
+/** Which records move to the archive, as soon as they fill a segment. Without any bound, the cluster's rule applies. */
 export interface ArchiveRule {
   /** A record moves once this many stored bytes follow it; null: no such bound. */
   readonly afterBytes: number | null;
@@ -60,7 +60,7 @@ export interface LogState extends Settings {
   readonly earliest: Seq;
   /** Bytes of the batches of this incarnation that are wholly trimmed. */
   readonly trimmedBytes: number;
-  /** Its records before this one are in volumes, unless they were trimmed. */
+  /** Its records before this one are in segments, unless they were trimmed. */
   readonly archived: Seq;
   /** The log is closed permanently. */
   readonly closed: boolean;
@@ -418,33 +418,33 @@ export interface DocumentEntry extends EntryBase {
   readonly value: Uint8Array | null;
 }
 
-/** From this entry on, some records of a log are in a volume. */
+/** From this entry on, some records of a log are in a segment. */
 export interface ArchiveEntry extends EntryBase {
   readonly kind: "archive";
   readonly name: string;
   readonly log: LogId;
   readonly state: LogState;
-  readonly volume: Volume;
+  readonly segment: Segment;
 }
 
 /** Whole batches of a log, in order and without a gap, as one object of the archive. */
-export interface Volume {
+export interface Segment {
   /** The slot of its log. */
   readonly slot: number;
-  /** The term of the leader that wrote the volume and proposed its entry. */
+  /** The term of the leader that wrote the segment and proposed its entry. */
   readonly term: Term;
   readonly from: Seq;
   readonly until: Seq;
-  /** Bytes of this incarnation's batches up to the volume's end. */
+  /** Bytes of this incarnation's batches up to the segment's end. */
   readonly bytes: number;
   /** The timestamp of its last batch. */
   readonly timestamp: number;
   /** In their order in the object. */
-  readonly parts: readonly VolumePart[];
+  readonly parts: readonly SegmentPart[];
 }
 
 /** Batches that are read together. */
-export interface VolumePart {
+export interface SegmentPart {
   readonly until: Seq;
   /** The timestamp of its last batch. */
   readonly timestamp: number;

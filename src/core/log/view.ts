@@ -1,5 +1,5 @@
 import type { Index, Term } from "../raft/types.ts";
-import { type Ancestor, type LogId, type LogState, type Seq, toSeq, type Volume } from "./types.ts";
+import { type Ancestor, type LogId, type LogState, type Segment, type Seq, toSeq } from "./types.ts";
 
 /** One log under a name, from its creation to its deletion. Using the name again begins a new incarnation. */
 export interface Incarnation {
@@ -30,7 +30,7 @@ export interface ProducerBatch {
   readonly timestamp: number;
 }
 
-/** The position of a batch, or of the batches of a volume, which count as one. */
+/** The position of a batch, or of the batches of a segment, which count as one. */
 export interface BatchPosition {
   readonly start: Seq;
   readonly count: number;
@@ -60,8 +60,8 @@ export interface LogView {
   tail(log: LogId): Tail;
   /** The batch of this incarnation that holds a record; null if there is none. */
   batchAt(log: LogId, seq: number): BatchPosition | null;
-  /** At most `limit` volumes of this incarnation, in order. They begin with the first volume that ends after record `from`. */
-  volumes(log: LogId, from: number, limit: number): readonly Volume[];
+  /** At most `limit` segments of this incarnation, in order. They begin with the first segment that ends after record `from`. */
+  segments(log: LogId, from: number, limit: number): readonly Segment[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
   /** Any batch of a producer with a timestamp of at most `time`, among the entries after `after`. */

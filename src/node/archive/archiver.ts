@@ -1,9 +1,9 @@
-import { archival, nameOf, nextVolume } from "../../core/log/archive.ts";
+import { archival, nameOf, nextSegment } from "../../core/log/archive.ts";
 import { concat } from "../../core/log/bytes.ts";
 import { encodePart, isIntactPart } from "../../core/log/entry-codec.ts";
 import { holds, slotOfLog } from "../../core/log/slot.ts";
 import type { Span } from "../../core/log/sweep.ts";
-import { type LogEntry, type LogId, toSeq, type Volume, type VolumePart } from "../../core/log/types.ts";
+import { type LogEntry, type LogId, type Segment, type SegmentPart, toSeq } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
@@ -12,7 +12,7 @@ import type { NodeParts, ObjectStore } from "../host.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import { Looks, type Notes } from "../tasks/notes.ts";
 
-/** By how many parts a volume may exceed `volumeBytes`. Entries are larger than their records. */
+/** By how many parts a segment may exceed `segmentBytes`. Entries are larger than their records. */
 const sparePartsMax = 8;
 
 /** What the archiver and the reclaimer need from their node. */
@@ -22,21 +22,21 @@ export interface ArchiveParts extends NodeParts {
   readonly propose: (entry: LogEntry) => boolean;
 }
 
-/** The batches of a volume that is due, and the slot of their log. */
+/** The batches of a segment that is due, and the slot of their log. */
 interface Due extends Span {
   readonly slot: number;
 }
 
-/** A volume that is being made. */
+/** A segment that is being made. */
 interface Draft extends Due {
   readonly term: Term;
   readonly upTo: Index;
-  readonly parts: VolumePart[];
+  readonly parts: SegmentPart[];
   readonly pieces: Uint8Array[];
 }
 
 /**
- * Lets the leader move old records to the archive: one volume at a time, while all other work continues. A volume counts only
+ * Lets the leader move old records to the archive: one segment at a time, while all other work continues. A segment counts only
  * once its bytes were read back, and its entry is committed. No request waits for it.
  */
 export class Archiver {
@@ -45,13 +45,13 @@ export class Archiver {
   /** The end of the pause after a failure. */
   #dueAt = 0;
   #isBusy = false;
-  /** Logs that have a volume due, in the order of their turns. */
+  /** Logs that have a segment due, in the order of their turns. */
   readonly #due = new Set<string>();
   readonly #looks: Looks;
   #lookAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
-  /** The entry of the last volume. The archiver waits for its commit. Otherwise it would make that volume again. */
+  /** The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment again. */
   #lastEntry = toIndex(0);
 
   constructor(parts: ArchiveParts, options: ArchiveOptions, notes: Notes) {
@@ -66,12 +66,12 @@ export class Archiver {
     return { archiver: this.#after, archiverLookedTo: this.#looks.sleep() };
   }
 
-  /** Whether a volume is under way. */
+  /** Whether a segment is under way. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
-  /** Begins the next volume, if one is due. */
+  /** Begins the next segment, if one is due. */
   review(): void {
     const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
     if (this.#isBusy || role.name !== "leader" || sleepState !== null) return;
@@ -96,7 +96,7 @@ export class Archiver {
     return null;
   }
 
-  /** Looks for logs with a volume due, some at a time. */
+  /** Looks for logs with a segment due, some at a time. */
   #look(view: LogView, upTo: Index): void {
     this.#lookAt = this.#parts.now() + this.#options.lookMs;
     const { changed, turns } = this.#looks.next(upTo);
@@ -112,11 +112,11 @@ export class Archiver {
     const { raft, splits } = this.#parts;
     if (log === null || log.deleted || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
     const subject = { incarnation: log, tail: view.tail(log.id), view, now: this.#parts.host.now() };
-    const span = nextVolume(subject, this.#options.rule, this.#options.volumeBytes);
+    const span = nextSegment(subject, this.#options.rule, this.#options.segmentBytes);
     return span && { ...span, slot: slotOfLog(log) };
   }
 
-  /** Adds one part at a time, so that no request has to wait until the whole volume is read. */
+  /** Adds one part at a time, so that no request has to wait until the whole segment is read. */
   #gather(draft: Draft): void {
     const { log, from, until, upTo, parts, pieces } = draft;
     const next = parts.at(-1)?.until ?? toSeq(from);
@@ -133,10 +133,10 @@ export class Archiver {
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
     parts.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
-    // The span was measured by its records. Whole entries can be many times as large, and all of a volume is in memory.
-    const { volumeBytes, partBytes } = this.#options;
+    // The span was measured by its records. Whole entries can be many times as large, and all of a segment is in memory.
+    const { segmentBytes, partBytes } = this.#options;
     const isFull =
-      parts.reduce((sum, { length }) => sum + length, 0) >= volumeBytes + sparePartsMax * partBytes;
+      parts.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + sparePartsMax * partBytes;
     if (end < until && !isFull) this.#parts.host.after(0, () => this.#gather(draft));
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }
@@ -145,31 +145,31 @@ export class Archiver {
     const { storage, store } = this.#parts;
     const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const volume = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
-    store.put(nameOf(log, volume), concat(pieces), () => this.#verify(log, volume, 0, 0));
+    const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
+    store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
   }
 
-  /** Reads the volume back, part by part. The object may come from an earlier attempt. */
-  #verify(log: LogId, volume: Volume, at: number, offset: number): void {
-    const part = volume.parts[at];
+  /** Reads the segment back, part by part. The object may come from an earlier attempt. */
+  #verify(log: LogId, segment: Segment, at: number, offset: number): void {
+    const part = segment.parts[at];
     if (part === undefined) {
-      this.#parts.enter(() => this.#commit(log, volume));
+      this.#parts.enter(() => this.#commit(log, segment));
       return;
     }
-    this.#parts.store.get(nameOf(log, volume), offset, part.length, (bytes) => {
+    this.#parts.store.get(nameOf(log, segment), offset, part.length, (bytes) => {
       if (bytes !== null && isIntactPart(bytes, part))
-        this.#verify(log, volume, at + 1, offset + part.length);
+        this.#verify(log, segment, at + 1, offset + part.length);
       else this.#end(this.#options.retryMs);
     });
   }
 
-  /** A volume's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
-  #commit(log: LogId, volume: Volume): void {
+  /** A segment's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
+  #commit(log: LogId, segment: Segment): void {
     const { raft, storage, propose } = this.#parts;
     const { role, currentTerm, lastIndex } = raft.state;
     this.#end(0);
-    if (role.name !== "leader" || currentTerm !== volume.term) return;
-    const entry = archival(log, volume, storage.view(lastIndex), this.#parts.host.now());
+    if (role.name !== "leader" || currentTerm !== segment.term) return;
+    const entry = archival(log, segment, storage.view(lastIndex), this.#parts.host.now());
     if (entry === null) return;
     // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepState !== null;
@@ -179,7 +179,7 @@ export class Archiver {
       return;
     }
     this.#lastEntry = raft.state.lastIndex;
-    // Only an accepted volume counts as work. Refusals can continue for as long as a member is absent.
+    // Only an accepted segment counts as work. Refusals can continue for as long as a member is absent.
     if (!isAsleep) raft.wake(this.#parts.now());
   }
 

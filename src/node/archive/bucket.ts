@@ -13,11 +13,11 @@ interface BucketParts {
   until<T>(work: Promise<T>): Promise<T>;
 }
 
-/** The time limits for the write of a volume and for any other call, ms. */
+/** The time limits for the write of a segment and for any other call, ms. */
 const putTimeoutMs = 60_000;
 const timeoutMs = 10_000;
 
-/** An R2 bucket with the volumes of a cluster. Other clusters may share it. */
+/** An R2 bucket with the segments of a cluster. Other clusters may share it. */
 export class Bucket implements ObjectStore {
   /** Calls that failed, or took too long. */
   failures = 0;

@@ -1,16 +1,16 @@
 import { decodePart, isIntactPart } from "../../core/log/entry-codec.ts";
-import type { VolumePart } from "../../core/log/types.ts";
+import type { SegmentPart } from "../../core/log/types.ts";
 import type { Entry } from "../../core/raft/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { ObjectStore } from "../host.ts";
 
-/** A part of a volume, and where it is. */
+/** A part of a segment, and where it is. */
 export interface PartLocation {
-  /** The name of the volume's object. */
+  /** The name of the segment's object. */
   readonly name: string;
   readonly offset: number;
-  readonly part: VolumePart;
+  readonly part: SegmentPart;
 }
 
 /** A request or a tail that waits for parts. */
@@ -36,7 +36,7 @@ const bytesMax = 16_777_216;
 /** The most fetches at a time. Each holds the parts of one page. */
 const fetchesMax = 4;
 
-/** The most recently read parts of volumes. All readers of a node share them. */
+/** The most recently read parts of segments. All readers of a node share them. */
 export class PartCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #limiter: RateLimiter | null;
@@ -96,7 +96,7 @@ export class PartCache {
     const settle = (location: PartLocation, entries: readonly Entry[] | null): void => {
       found.set(location, entries);
       if (found.size < locations.length) return;
-      this.#underWay = lowered(this.#underWay, 1, "the reads of volumes under way");
+      this.#underWay = lowered(this.#underWay, 1, "the reads of segments under way");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
       reader.done(
         [...found.values()].every((there) => there !== null),
@@ -118,7 +118,7 @@ export class PartCache {
     this.#limiter?.charge(tenant, costMs.request + part.length * costMs.byteSent);
     this.#store.get(name, offset, part.length, (bytes) => {
       const isIntact = bytes !== null && isIntactPart(bytes, part);
-      if (bytes !== null && !isIntact) console.error(`volume ${name} is damaged at byte ${offset}`);
+      if (bytes !== null && !isIntact) console.error(`segment ${name} is damaged at byte ${offset}`);
       done(isIntact ? decodePart(bytes) : null);
     });
   }

@@ -1,29 +1,29 @@
 import { nameOf } from "../../core/log/archive.ts";
 import { type Span, seek } from "../../core/log/sweep.ts";
-import { type LogId, type Seq, type StoredBatch, toSeq, type Volume } from "../../core/log/types.ts";
+import { type LogId, type Segment, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import type { PartCache, PartLocation } from "./part-cache.ts";
 
-/** A read needs these parts of volumes, which must be fetched first. */
+/** A read needs these parts of segments, which must be fetched first. */
 export class PartsMissing extends Error {
   readonly kind = "parts-missing";
   readonly locations: readonly PartLocation[];
 
   constructor(locations: readonly PartLocation[]) {
-    super("parts of volumes must be fetched");
+    super("parts of segments must be fetched");
     this.name = "PartsMissing";
     this.locations = locations;
   }
 }
 
-/** The most volumes in one lookup. */
-const volumesMax = 16;
+/** The most segments in one lookup. */
+const segmentsMax = 16;
 
 /**
- * Reads batches as of one committed entry, from rows or from cached parts of volumes. Throws `StorageError`, or `PartsMissing` if
+ * Reads batches as of one committed entry, from rows or from cached parts of segments. Throws `StorageError`, or `PartsMissing` if
  * a part is not cached.
  */
 export class Reading {
@@ -57,7 +57,7 @@ export class Reading {
   }
 
   /**
-   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in volumes. A page ends at the same
+   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in segments. A page ends at the same
    * record, whether it is archived or not.
    */
   entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
@@ -80,7 +80,7 @@ export class Reading {
   seekTime(span: Span, timestamp: number, archived: number): Seq {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;
-    // So far only the record's volume is known.
+    // So far only the record's segment is known.
     for (const location of partsFrom(this.view, span.log, found)) {
       if (location.part.timestamp < timestamp) continue;
       const entries = this.#cache.entries(location);
@@ -131,23 +131,23 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
   return entries.slice(low);
 }
 
-/** The parts of a log's volumes, starting with the part that holds record `from`. */
+/** The parts of a log's segments, starting with the part that holds record `from`. */
 function* partsFrom(view: LogView, log: LogId, from: number): Generator<PartLocation, void> {
   let next = from;
-  for (let volumes = view.volumes(log, next, volumesMax); volumes.length > 0; ) {
-    for (const volume of volumes) {
-      if (volume.from > next) throw lost(log, next);
-      yield* partsOf(log, volume, next);
-      next = volume.until;
+  for (let segments = view.segments(log, next, segmentsMax); segments.length > 0; ) {
+    for (const segment of segments) {
+      if (segment.from > next) throw lost(log, next);
+      yield* partsOf(log, segment, next);
+      next = segment.until;
     }
-    volumes = volumes.length < volumesMax ? [] : view.volumes(log, next, volumesMax);
+    segments = segments.length < segmentsMax ? [] : view.segments(log, next, segmentsMax);
   }
 }
 
-function* partsOf(log: LogId, volume: Volume, from: number): Generator<PartLocation, void> {
-  const name = nameOf(log, volume);
+function* partsOf(log: LogId, segment: Segment, from: number): Generator<PartLocation, void> {
+  const name = nameOf(log, segment);
   let offset = 0;
-  for (const part of volume.parts) {
+  for (const part of segment.parts) {
     if (part.until > from) yield { name, offset, part };
     offset += part.length;
   }
@@ -171,4 +171,4 @@ function* upcoming(
 
 /** The error for a record that this node lacks. */
 export const lost = (log: LogId, seq: number): StorageError =>
-  new StorageError("unreadable", `record ${seq} of log ${log} is neither in a row nor in a volume`);
+  new StorageError("unreadable", `record ${seq} of log ${log} is neither in a row nor in a segment`);

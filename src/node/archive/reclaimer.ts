@@ -136,12 +136,12 @@ export class Reclaimer {
   }
 }
 
-/** The folders that hold volumes of a log or of its sources. A patrol finds the folders of incarnations that have no rows left. */
+/** The folders that hold segments of a log or of its sources. A patrol finds the folders of incarnations that have no rows left. */
 function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {
     const found = view.incarnationOf(holder);
-    const hasVolumes = found !== null && found.state.archived > found.state.start && holds(slots, found);
-    return hasVolumes ? folderOf(slotOfLog(found), holder) : [];
+    const hasSegments = found !== null && found.state.archived > found.state.start && holds(slots, found);
+    return hasSegments ? folderOf(slotOfLog(found), holder) : [];
   });
 }

@@ -45,7 +45,7 @@ const FORKS_MAX = 1_000;
 const emptyCache = new PartCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and cached parts of volumes. Returns `PartsMissing` if more parts must
+ * Answers a query as of `upTo`, from the node's rows and cached parts of segments. Returns `PartsMissing` if more parts must
  * be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws `StorageError`.
  */
 export function resultOf(
@@ -138,12 +138,12 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
     kind: "rows",
     entries,
     upTo: entries.at(-1)?.index ?? upTo,
-    isArchived: storage.hasVolumes(),
+    isArchived: storage.hasSegments(),
     slots,
   };
 }
 
-/** A log that a split has moved for good has no batches here. Its new shard may have removed the volumes. */
+/** A log that a split has moved for good has no batches here. Its new shard may have removed the segments. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
   const isMoved = incarnation !== null && !holds(slots, incarnation);
@@ -276,7 +276,7 @@ function firstEver(incarnation: Incarnation, view: LogView): Seq {
   return state !== undefined && state.start === state.beyond ? state.start : toSeq(0);
 }
 
-/** Records of one incarnation. Those before `archived` are in volumes. */
+/** Records of one incarnation. Those before `archived` are in segments. */
 interface HeldSpan extends Span {
   readonly archived: number;
 }

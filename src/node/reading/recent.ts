@@ -134,7 +134,7 @@ export class RecentLogs implements LogView {
   readonly incarnationOf: LogView["incarnationOf"] = (...args) => this.#rows.incarnationOf(...args);
   readonly forksOf: LogView["forksOf"] = (...args) => this.#rows.forksOf(...args);
   readonly batchAt: LogView["batchAt"] = (...args) => this.#rows.batchAt(...args);
-  readonly volumes: LogView["volumes"] = (...args) => this.#rows.volumes(...args);
+  readonly segments: LogView["segments"] = (...args) => this.#rows.segments(...args);
   readonly batch: LogView["batch"] = (...args) => this.#rows.batch(...args);
   readonly oldestTombstone: LogView["oldestTombstone"] = (...args) => this.#rows.oldestTombstone(...args);
   readonly document: LogView["document"] = (...args) => this.#rows.document(...args);

@@ -78,7 +78,7 @@ export class Replica {
   }
 
   /**
-   * Answers a query as of the readable index `upTo`, from rows and cached parts of volumes. Null: this node can't find
+   * Answers a query as of the readable index `upTo`, from rows and cached parts of segments. Null: this node can't find
    * the records, and another node may. If parts are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | PartsMissing | null {

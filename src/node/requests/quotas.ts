@@ -291,11 +291,11 @@ function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index)
   const from = toSeq(Math.max(incarnation.state.start, needed));
   if (from >= tail.seq || (!incarnation.deleted && from >= incarnation.state.earliest)) return ownBytes(head);
   if (from === incarnation.state.start) return tail.bytes;
-  const [volume] = from < incarnation.state.archived ? view.volumes(incarnation.id, from, 1) : [];
-  if (volume !== undefined) {
-    // A volume stays as a whole. Its object is a little larger than its records.
-    const length = volume.parts.reduce((sum, part) => sum + part.length, 0);
-    return tail.bytes - Math.max(0, volume.bytes - length);
+  const [segment] = from < incarnation.state.archived ? view.segments(incarnation.id, from, 1) : [];
+  if (segment !== undefined) {
+    // A segment stays as a whole. Its object is a little larger than its records.
+    const length = segment.parts.reduce((sum, part) => sum + part.length, 0);
+    return tail.bytes - Math.max(0, segment.bytes - length);
   }
   const range = { log: incarnation.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
   const [first] = storage.batchEntries(range).map(toStoredBatch);

@@ -120,7 +120,7 @@ function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page):
   return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
 }
 
-/** Fetches the missing parts of volumes, and then reads again. */
+/** Fetches the missing parts of segments, and then reads again. */
 function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, ticket: Ticket): void {
   ticket.ifLate = () => failure(parts, "archive-unavailable");
   parts.replica.fetch(missing, {

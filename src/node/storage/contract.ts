@@ -63,10 +63,10 @@ export interface Storage extends LogReader {
   deadBytes(upTo: Index): number;
   /** The state of all logs as of the entry `upTo`, which need not be committed. */
   view(upTo: Index): LogView;
-  /** The entries with the batches of one log, in order. Batches that are in volumes are left out. */
+  /** The entries with the batches of one log, in order. Batches that are in segments are left out. */
   batchEntries(range: BatchRange): readonly Entry[];
-  /** Whether any log has volumes, committed or not. */
-  hasVolumes(): boolean;
+  /** Whether any log has segments, committed or not. */
+  hasSegments(): boolean;
   /** Names of the logs that exist, in code point order. */
   names(range: NameRange): readonly string[];
   /** Like `names`, but only for the newest `limit` forks of a log. */

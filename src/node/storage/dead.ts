@@ -21,8 +21,8 @@ interface Judgement {
  * Removes the rows that are dead as of the snapshot index. `view` is as of that index too. These rows are dead:
  * - no-ops;
  * - configurations, states and documents that later ones replace (a batch that came with a state stays);
- * - batches that are in volumes;
- * - batches and volumes that are trimmed or belong to deleted logs, unless a fork reads them;
+ * - batches that are in segments;
+ * - batches and segments that are trimmed or belong to deleted logs, unless a fork reads them;
  * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation continues there);
  * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are judged.
  *
@@ -104,14 +104,14 @@ function removeBeforeState(
   if (kind === "archive" && removed < rowsMax) removed += removeArchived(judgement, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
   const incarnation = view.incarnationOf(log);
-  // The row of a volume may also hold the state. Then the row stays, although the volume's records are trimmed.
+  // The row of a segment may also hold the state. Then the row stays, although the segment's records are trimmed.
   const mayBeLeft = isTrimmed(incarnation) && (index <= readableIndex || incarnation.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
   return removed + reap(judgement, log, timestamp, rowsMax - removed);
 }
 
 /**
- * Removes the batches of a log that are in its volumes. Their producers stay known: the records are still in the log, so a
+ * Removes the batches of a log that are in its segments. Their producers stay known: the records are still in the log, so a
  * retry must not store them again.
  */
 function removeArchived({ rows, view }: Judgement, log: LogId, rowsMax: number): number {
@@ -157,7 +157,7 @@ function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): n
   const producersBefore = isOver ? until : now - PRODUCER_MEMORY_MS;
   const unread = { log, until, stateIndex: incarnation.index, producersBefore };
   let removed = rows.removeBatches(unread, rowsMax);
-  if (removed < rowsMax) removed += rows.removeVolumes(unread, rowsMax - removed);
+  if (removed < rowsMax) removed += rows.removeSegments(unread, rowsMax - removed);
   if (isOver && removed < rowsMax) removed += rows.removeDocuments(log, rowsMax - removed);
   const source = incarnation.state.fork?.source ?? null;
   if (source === null || removed >= rowsMax) return removed;

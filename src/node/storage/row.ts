@@ -1,6 +1,6 @@
 import { batchOf, decodeLogEntry } from "../../core/log/entry-codec.ts";
 import { ENTRY_BYTES_MAX } from "../../core/log/limits.ts";
-import type { LogEntry, StoredBatch, Volume } from "../../core/log/types.ts";
+import type { LogEntry, Segment, StoredBatch } from "../../core/log/types.ts";
 import type { Persist, SnapshotWrite } from "../../core/raft/ready.ts";
 import { type Entry, type EntryKind, type Index, toIndex } from "../../core/raft/types.ts";
 import { StorageError } from "./contract.ts";
@@ -68,11 +68,11 @@ export function toStoredBatch({ index, data }: Entry): StoredBatch {
   return { start, timestamp, count: batch.count, records: batch.records };
 }
 
-/** The volume that a row describes. Throws `StorageError` for any other row. */
-export function toVolumeOf({ index, data }: Entry): Volume {
+/** The segment that a row describes. Throws `StorageError` for any other row. */
+export function toSegmentOf({ index, data }: Entry): Segment {
   const logged = decodeLogEntry(data);
-  if (logged.kind === "archive") return logged.volume;
-  throw new StorageError("misuse", `entry ${index} tells of no volume`, index);
+  if (logged.kind === "archive") return logged.segment;
+  throw new StorageError("misuse", `entry ${index} tells of no segment`, index);
 }
 
 /** The value that a document's row holds; null if it removes the value. Throws `StorageError` for any other row. */
@@ -112,8 +112,8 @@ const rowKinds = {
 /** A row with only a batch: the only kind that compaction can skip. `entries_that_are_no_batches` leaves it out. */
 export const PLAIN = "append" satisfies RowKind;
 
-/** A row that describes a volume of the archive. */
-export const VOLUME = "archive" satisfies RowKind;
+/** A row that describes a segment of the archive. */
+export const SEGMENT = "archive" satisfies RowKind;
 
 export const traitsOf = (kind: RowKind): RowTraits => rowKinds[kind];
 

@@ -42,7 +42,7 @@ const node = `
  *
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a document changes.
- * - `until` is set for a volume of the archive: the record up to which it reaches.
+ * - `until` is set for a segment of the archive: the record up to which it reaches.
  * - `frees` is 1 if a row calls for compaction, else null: records may be dead after it, or `obsolete` has reached its threshold.
  * - `obsolete` is a running total: about how many bytes of states and documents were replaced since the last row that frees.
  *   It is in the rows, so it outlasts a restart without a write of its own. Plain appends don't have it.
@@ -84,7 +84,7 @@ const entries = `
   CREATE INDEX entries_by_producer ON entries (log, producer, producer_epoch, producer_seq)
     WHERE producer IS NOT NULL;
   CREATE INDEX entries_by_source ON entries (source) WHERE source IS NOT NULL;
-  CREATE INDEX entries_by_volume ON entries (log, until) WHERE until IS NOT NULL;
+  CREATE INDEX entries_by_segment ON entries (log, until) WHERE until IS NOT NULL;
   CREATE INDEX entries_to_sweep ON entries (idx) WHERE swept = 1;
   CREATE INDEX entries_by_configuration ON entries (idx) WHERE kind = 'configuration';
   CREATE INDEX entries_that_are_no_batches ON entries (idx) WHERE kind <> 'append';

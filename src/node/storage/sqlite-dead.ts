@@ -5,7 +5,7 @@ import type { LogView } from "../../core/log/view.ts";
 import { createEntry } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
-import { isFreeing, PLAIN, type RowKind, toLogEntry, VOLUME } from "./row.ts";
+import { isFreeing, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
 import { EMPTIED, isNoDocument, lastRowOfDocument } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import {
@@ -34,12 +34,12 @@ export type Milestone =
   | { readonly kind: "noop" | "configuration"; readonly index: Index }
   | { readonly kind: "document"; readonly index: Index; readonly log: LogId; readonly key: string };
 
-/** Batches of one incarnation that can't be read any more, or are read from volumes. */
+/** Batches of one incarnation that can't be read any more, or are read from segments. */
 interface Unread {
   readonly log: LogId;
   /** The batches that end at or before this record; infinite: all. */
   readonly until: number;
-  /** The row of the incarnation's state. It is kept, even if it is also the row of a volume. */
+  /** The row of the incarnation's state. It is kept, even if it is also the row of a segment. */
   readonly stateIndex: Index;
   /** A producer's last batch is kept without its records, unless it was appended before this time. Infinite: none is kept. */
   readonly producersBefore: number;
@@ -126,8 +126,8 @@ export class CompactedRows {
     const header = readHeader(this.#sql, "WHERE idx = ?", index);
     if (header === null) return;
     const bare = { name: null, source: null, swept: null, state: null, frees: null };
-    // The row of a volume keeps its kind. Without a start, it is not among the batches.
-    if (header.kind === VOLUME) updateRow(this.#sql, header, { ...bare, start: null });
+    // The row of a segment keeps its kind. Without a start, it is not among the batches.
+    if (header.kind === SEGMENT) updateRow(this.#sql, header, { ...bare, start: null });
     else if (header.count === 0 && header.producer === null) this.remove(index);
     else {
       const { checksum, data } = this.#withoutState(index) ?? { checksum: header.checksum };
@@ -248,7 +248,7 @@ export class CompactedRows {
     this.#producerGrowth += producerBytes(id);
   }
 
-  removeVolumes({ log, until, stateIndex }: Unread, rowsMax: number): number {
+  removeSegments({ log, until, stateIndex }: Unread, rowsMax: number): number {
     return this.#delete(
       "log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until",
       rowsMax,

@@ -71,7 +71,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     producer_epoch: producer?.epoch ?? null,
     producer_seq: producer?.seq ?? null,
     source: state?.fork?.source ?? null,
-    until: logged.kind === "archive" ? logged.volume.until : null,
+    until: logged.kind === "archive" ? logged.segment.until : null,
     swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,
     frees: mayFree(sql, kind, name) ? 1 : null,
     removes: document?.value === null ? 1 : null,

@@ -96,11 +96,11 @@ export class SqliteReads {
     }
   }
 
-  hasVolumes(): boolean {
+  hasSegments(): boolean {
     return (
       firstValue(
         this.sql,
-        "SELECT 1 FROM entries INDEXED BY entries_by_volume WHERE until IS NOT NULL LIMIT 1",
+        "SELECT 1 FROM entries INDEXED BY entries_by_segment WHERE until IS NOT NULL LIMIT 1",
       ) !== null
     );
   }

@@ -1,6 +1,6 @@
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { decodeLogState } from "../../core/log/state-codec.ts";
-import { type LogId, toSeq, type Volume } from "../../core/log/types.ts";
+import { type LogId, type Segment, toSeq } from "../../core/log/types.ts";
 import type {
   BatchPosition,
   Document,
@@ -12,7 +12,7 @@ import type {
 import type { Index } from "../../core/raft/types.ts";
 import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
-import { toDocumentValue, toVolumeOf, traitsOf } from "./row.ts";
+import { toDocumentValue, toSegmentOf, traitsOf } from "./row.ts";
 import { documentRows, EMPTIED, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
 import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
 import {
@@ -75,22 +75,22 @@ export class SqliteView implements LogView {
     const before = `
       WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
     const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
-    if (batch === null || seq >= batch.start + batch.count) return this.#volumeAt(log, seq);
+    if (batch === null || seq >= batch.start + batch.count) return this.#segmentAt(log, seq);
     const { start, count, timestamp, bytes } = batch;
     return { start, count, timestamp, bytes };
   }
 
-  #volumeAt(log: LogId, seq: number): BatchPosition | null {
-    const [volume] = this.volumes(log, seq, 1);
-    if (volume === undefined || volume.from > seq) return null;
-    const { from, until, timestamp, bytes } = volume;
+  #segmentAt(log: LogId, seq: number): BatchPosition | null {
+    const [segment] = this.segments(log, seq, 1);
+    if (segment === undefined || segment.from > seq) return null;
+    const { from, until, timestamp, bytes } = segment;
     return { start: from, count: until - from, timestamp, bytes };
   }
 
-  /** Each volume of a log begins where the one before ends, or later. */
-  volumes(log: LogId, from: number, limit: number): readonly Volume[] {
+  /** Each segment of a log begins where the one before ends, or later. */
+  segments(log: LogId, from: number, limit: number): readonly Segment[] {
     const next = `WHERE log = ?1 AND until > ?2 AND +idx <= ?3 ORDER BY until ${limitTo(4)}`;
-    return readEntries(this.#sql, next, log, from, this.#upTo, limit).map(toVolumeOf);
+    return readEntries(this.#sql, next, log, from, this.#upTo, limit).map(toSegmentOf);
   }
 
   lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {

@@ -125,7 +125,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   /**
    * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another shard
-   * for its own, and remove their volumes. So the steps together have a checksum too.
+   * for its own, and remove their segments. So the steps together have a checksum too.
    */
   steps(): readonly Document[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);

@@ -49,7 +49,7 @@ export class WriteBehind implements Storage {
   readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
   readonly view: Storage["view"] = (...args) => this.#current.view(...args);
   readonly batchEntries: Storage["batchEntries"] = (...args) => this.#current.batchEntries(...args);
-  readonly hasVolumes: Storage["hasVolumes"] = () => this.#current.hasVolumes();
+  readonly hasSegments: Storage["hasSegments"] = () => this.#current.hasSegments();
   readonly names: Storage["names"] = (...args) => this.#current.names(...args);
   readonly forkNames: Storage["forkNames"] = (...args) => this.#current.forkNames(...args);
   readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);

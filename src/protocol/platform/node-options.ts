@@ -25,7 +25,7 @@ export const testKnobs = [
   "STORAGE_MAX_BYTES",
   "SPLIT_WRITES_PER_SECOND",
   "SPLIT_AFTER_MS",
-  "ARCHIVE_VOLUME_BYTES",
+  "ARCHIVE_SEGMENT_BYTES",
 ] as const;
 
 type Knob = (typeof testKnobs)[number];
@@ -113,7 +113,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     leaderRegions: listOf(vars.LEADER_REGIONS),
     followWriters: oneOf("FOLLOW_WRITERS", vars.FOLLOW_WRITERS, "on", "off") === "on",
     writers: writerOptions(constant("WRITERS_WINDOW_MS", 10_000)),
-    archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_VOLUME_BYTES", 8_388_608)),
+    archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_SEGMENT_BYTES", 8_388_608)),
     split: {
       // The copy of a split can use up a free account's storage, and its rows for the day.
       shardsMax: isPaid ? shardsMax : 1,
@@ -129,14 +129,14 @@ function freeShare({ REGIONS = "", SHARDS }: NodeVars): number {
   return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
 }
 
-/** A volume is read in parts, so that a page does not need all of it. */
+/** A segment is read in parts, so that a page does not need all of it. */
 const partBytesMax = 1_048_576;
 
-function archiveOptions(after: string, volumeBytes: number): ArchiveOptions {
+function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
   return {
     rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
-    volumeBytes,
-    partBytes: Math.min(volumeBytes, partBytesMax),
+    segmentBytes,
+    partBytes: Math.min(segmentBytes, partBytesMax),
     lookMs: 1_000,
     retryMs: 10_000,
     patrolMs: 60_000,
@@ -169,8 +169,8 @@ function listOf(value: string): readonly string[] {
 export interface ArchiveOptions {
   /** The rule for logs that have none of their own. */
   readonly rule: ArchiveRule;
-  /** The approximate size of the records in one volume, bytes. */
-  readonly volumeBytes: number;
+  /** The approximate size of the records in one segment, bytes. */
+  readonly segmentBytes: number;
   /** The approximate size of the records in one part, bytes. */
   readonly partBytes: number;
   /** How often a leader checks some logs for old records, ms. */

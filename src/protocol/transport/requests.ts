@@ -236,7 +236,7 @@ export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly isSpare?: boolean;
 }
 
-/** Batches of one incarnation of a log that are in volumes, for a backup. */
+/** Batches of one incarnation of a log that are in segments, for a backup. */
 export interface ArchivedQuery {
   readonly kind: "archived";
   readonly log: LogId;

@@ -1,5 +1,5 @@
 import type { SplitPoint } from "../../core/log/splits.ts";
-import type { VolumePart } from "../../core/log/types.ts";
+import type { SegmentPart } from "../../core/log/types.ts";
 import type { Entry, Index, Term } from "../../core/raft/types.ts";
 
 /** Asks one node for its rows after an index, committed or not. The limits are those of `RowsQuery`. */
@@ -27,12 +27,12 @@ export interface Salvaged {
     | null;
 }
 
-/** Asks one node for a part of the volume with this name. */
+/** Asks one node for a part of the segment with this name. */
 export interface SalvagePartRequest {
   readonly kind: "salvage-part";
   readonly name: string;
   readonly offset: number;
-  readonly part: VolumePart;
+  readonly part: SegmentPart;
 }
 
 export interface SalvagedPart {

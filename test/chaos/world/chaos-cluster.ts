@@ -17,7 +17,7 @@ const vars = {
 };
 
 /** Old records leave the nodes soon, in small objects. */
-const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_VOLUME_BYTES: "50000" };
+const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_SEGMENT_BYTES: "50000" };
 
 /** A shard of a cluster with `splits` splits by itself after this long under load, ms. */
 export const SPLIT_AFTER_MS = 2_400;

@@ -188,7 +188,7 @@ const replaced: Action[] = [...emptied, appendTo("a", { producer: { id: "p", epo
 const overtaken: Action[] = Array.from({ length: 6 }, () => appendTo("a"));
 const meanwhile: Action[] = [{ archive: "a" }, { archive: "a" }, { archive: "a" }, "compact"];
 
-/** One page has the rows of a source, and then a volume of its fork. */
+/** One page has the rows of a source, and then a segment of its fork. */
 const archivedFork: Action[] = [
   appendTo("a"),
   forkOf("a", "b"),
@@ -324,7 +324,7 @@ it("a retry of the batch that sealed a log is recognized even if its records wer
   });
 });
 
-it("a trim frees no bytes of a volume that has records left, even if one of its batches has kept a row for its producer", () => {
+it("a trim frees no bytes of a segment that has records left, even if one of its batches has kept a row for its producer", () => {
   const archive = new SmallArchive(begun(memoryStorage()));
   const ofProducer = appendTo("a", { count: 2, producer: { id: "p", epoch: 0, seq: 0 } });
   const appends = [appendTo("a"), ofProducer, ...Array.from({ length: 5 }, () => appendTo("a"))];

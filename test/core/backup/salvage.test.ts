@@ -279,7 +279,7 @@ describe("a salvage of archived records", () => {
 
   async function archived(): Promise<Scene> {
     const rule = { afterBytes: 1, afterAgeMs: null };
-    const scene = await lived({ archive: { ...options.archive, rule, volumeBytes: 200, partBytes: 100 } });
+    const scene = await lived({ archive: { ...options.archive, rule, segmentBytes: 200, partBytes: 100 } });
     await scene.append(low, ...texts);
     scene.fleet.until(() => scene.bucket.objects.size >= 3);
     scene.fleet.pass(12_000);

@@ -101,7 +101,7 @@ test("archived records come from the archive of their own shard", async () => {
     const archive = new SmallArchive(begun(memoryStorage()));
     const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * shard + at }));
     run(archive.storage, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
-    for (let volume = 0; volume <= shard; volume += 1) archive.take(name, 2_000);
+    for (let segment = 0; segment <= shard; segment += 1) archive.take(name, 2_000);
     compact(archive.storage);
     return archive;
   });

@@ -1,8 +1,8 @@
-import { archival, nameOf, nextVolume } from "../../../src/core/log/archive.ts";
+import { archival, nameOf, nextSegment } from "../../../src/core/log/archive.ts";
 import { concat } from "../../../src/core/log/bytes.ts";
 import { encodePart } from "../../../src/core/log/entry-codec.ts";
 import { allSlots, slotOfLog } from "../../../src/core/log/slot.ts";
-import { toSeq, type Volume } from "../../../src/core/log/types.ts";
+import { type Segment, toSeq } from "../../../src/core/log/types.ts";
 import { crc32c } from "../../../src/core/raft/crc32c.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
 import { PartCache } from "../../../src/node/archive/part-cache.ts";
@@ -14,7 +14,7 @@ import type { ResultOf } from "../../../src/protocol/transport/answers.ts";
 import type { Query } from "../../../src/protocol/transport/requests.ts";
 import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
 
-/** Volumes in memory, and the storage whose old records they have. */
+/** Segments in memory, and the storage whose old records they have. */
 export class SmallArchive {
   readonly storage: Storage;
   readonly #objects = new Map<string, Uint8Array>();
@@ -27,14 +27,14 @@ export class SmallArchive {
     this.storage = storage;
   }
 
-  /** Makes one volume of the oldest records of a log, if it has enough. By default that is one or two batches. */
-  take(name: string, now: number, volumeBytes = 10): void {
+  /** Makes one segment of the oldest records of a log, if it has enough. By default that is one or two batches. */
+  take(name: string, now: number, segmentBytes = 10): void {
     const last = lastIndex(this.storage);
     const view = this.storage.view(last);
     const incarnation = view.incarnation(name);
     if (incarnation === null || incarnation.deleted) return;
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-    const span = nextVolume(subject, { afterBytes: 1, afterAgeMs: null }, volumeBytes);
+    const span = nextSegment(subject, { afterBytes: 1, afterAgeMs: null }, segmentBytes);
     if (span === null) return;
     const [from, until] = [toSeq(span.from), toSeq(span.until)];
     const limits = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY };
@@ -52,10 +52,10 @@ export class SmallArchive {
     });
     const bytes = view.batchAt(incarnation.id, until - 1)?.bytes ?? 0;
     const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const volume: Volume = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, parts };
-    const entry = archival(incarnation.id, volume, view, now);
-    if (entry === null) throw new Error("the volume does not fit");
-    this.#objects.set(nameOf(incarnation.id, volume), concat(pieces));
+    const segment: Segment = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, parts };
+    const entry = archival(incarnation.id, segment, view, now);
+    if (entry === null) throw new Error("the segment does not fit");
+    this.#objects.set(nameOf(incarnation.id, segment), concat(pieces));
     this.storage.write(persist({ append: [command(last + 1, entry)] }));
   }
 
@@ -68,7 +68,7 @@ export class SmallArchive {
         tenant: "",
         isWaiting: () => true,
         done: (isThere) => {
-          if (!isThere) throw new Error("a volume is missing");
+          if (!isThere) throw new Error("a segment is missing");
         },
       });
     }

@@ -164,7 +164,7 @@ describe("a backup", () => {
     return cluster;
   }
 
-  test("reads no volume of a log that has moved, even if the split comes after the volume's row was read", async () => {
+  test("reads no segment of a log that has moved, even if the split comes after the segment's row was read", async () => {
     const cluster = archived();
     ahead(cluster, "archived", 1, () => {
       cluster.split();

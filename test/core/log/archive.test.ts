@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { isObsolete, nameOf, nextVolume, parseName } from "../../../src/core/log/archive.ts";
+import { isObsolete, nameOf, nextSegment, parseName } from "../../../src/core/log/archive.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import type { ArchiveRule, Command, Volume } from "../../../src/core/log/types.ts";
+import type { ArchiveRule, Command, Segment } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import { archive, batchBytes, fill, volumeOf } from "../../node/storage/archived.ts";
+import { archive, batchBytes, fill, segmentOf } from "../../node/storage/archived.ts";
 import { everything, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 
@@ -14,12 +14,12 @@ const log = toIndex(1);
 /** As `fill` says. */
 const filled = (create?: Command): Storage => fill(memoryStorage(), create);
 
-describe("the next volume", () => {
-  const next = (storage: Storage, rule: ArchiveRule, volumeBytes = 3 * batchBytes, now = 200) => {
+describe("the next segment", () => {
+  const next = (storage: Storage, rule: ArchiveRule, segmentBytes = 3 * batchBytes, now = 200) => {
     const view = storage.view(everything);
     const incarnation = view.incarnation("a");
     const span =
-      incarnation && nextVolume({ incarnation, tail: view.tail(log), view, now }, rule, volumeBytes);
+      incarnation && nextSegment({ incarnation, tail: view.tail(log), view, now }, rule, segmentBytes);
     return span && [span.from, span.until];
   };
 
@@ -44,7 +44,7 @@ describe("the next volume", () => {
   it("begins after the last one, or after what is trimmed, but for what a fork needs", () => {
     const rule = { ...none, afterBytes: 1 };
     const storage = filled();
-    archive(storage, volumeOf(0, 4));
+    archive(storage, segmentOf(0, 4));
     expect(next(storage, rule)).toEqual([4, 10]);
     run(storage, [forkOf("a", "f", 8), { kind: "trim", name: "a", before: 9 }]);
     expect(next(storage, rule)).toEqual([4, 10]);
@@ -53,18 +53,18 @@ describe("the next volume", () => {
   });
 });
 
-describe("a volume becomes a part of its log", () => {
+describe("a segment becomes a part of its log", () => {
   it("once, and stands for its batches", () => {
     const storage = filled();
-    expect(archive(storage, volumeOf(0, 6))).toBe(true);
+    expect(archive(storage, segmentOf(0, 6))).toBe(true);
     const view = storage.view(everything);
     expect(view.incarnation("a")).toMatchObject({ id: 1, state: { archived: 6 } });
     expect(view.tail(log)).toMatchObject({ seq: 20, timestamp: 100 });
-    expect(view.volumes(log, 0, 9)).toEqual([volumeOf(0, 6)]);
-    expect(archive(storage, volumeOf(0, 6, 2))).toBe(false);
-    expect(archive(storage, volumeOf(0, 8, 2))).toBe(false);
-    expect(archive(storage, volumeOf(6, 8))).toBe(true);
-    expect([5, 6, 8].map((seq) => storage.view(everything).volumes(log, seq, 9).length)).toEqual([2, 1, 0]);
+    expect(view.segments(log, 0, 9)).toEqual([segmentOf(0, 6)]);
+    expect(archive(storage, segmentOf(0, 6, 2))).toBe(false);
+    expect(archive(storage, segmentOf(0, 8, 2))).toBe(false);
+    expect(archive(storage, segmentOf(6, 8))).toBe(true);
+    expect([5, 6, 8].map((seq) => storage.view(everything).segments(log, seq, 9).length)).toEqual([2, 1, 0]);
   });
 
   it.each<[string, readonly Command[], number?]>([
@@ -74,45 +74,45 @@ describe("a volume becomes a part of its log", () => {
   ])("but not if %s", (_, commands) => {
     const storage = filled();
     run(storage, commands);
-    expect(archive(storage, volumeOf(0, 6))).toBe(false);
+    expect(archive(storage, segmentOf(0, 6))).toBe(false);
   });
 
   it("but not if the log's time is over", () => {
     const timed = createCommand("a", { settings: { ...plainSettings, ttlSeconds: 1 } });
-    expect(archive(filled(timed), volumeOf(0, 6), 1_190)).toBe(true);
-    expect(archive(filled(timed), volumeOf(0, 6), 1_300)).toBe(false);
+    expect(archive(filled(timed), segmentOf(0, 6), 1_190)).toBe(true);
+    expect(archive(filled(timed), segmentOf(0, 6), 1_300)).toBe(false);
   });
 });
 
-describe("the object of a volume", () => {
+describe("the object of a segment", () => {
   it("has a name that tells what it holds, and is another one for other contents", () => {
-    const volume = volumeOf(4, 8, 3);
-    expect(parseName(nameOf(log, volume))).toEqual({ slot: volume.slot, log, from: 4, until: 8, term: 3 });
-    const other = { ...volume, parts: volume.parts.map((part) => ({ ...part, checksum: 8 })) };
-    expect(nameOf(log, other)).not.toBe(nameOf(log, volume));
+    const segment = segmentOf(4, 8, 3);
+    expect(parseName(nameOf(log, segment))).toEqual({ slot: segment.slot, log, from: 4, until: 8, term: 3 });
+    const other = { ...segment, parts: segment.parts.map((part) => ({ ...part, checksum: 8 })) };
+    expect(nameOf(log, other)).not.toBe(nameOf(log, segment));
     expect(parseName("notes.txt")).toBeNull();
   });
 
   it("has a name that begins with its slot, and then its log", () => {
-    const name = nameOf(log, { ...volumeOf(4, 8, 3), slot: 0xab });
+    const name = nameOf(log, { ...segmentOf(4, 8, 3), slot: 0xab });
     expect(name).toMatch(/^00ab\/0000000000000001\/0000000000000004-0000000000000008-3-[0-9a-f]+$/);
     expect(parseName(name.slice("00ab/".length))).toBeNull();
   });
 
   /** As the committed entries say, the last of them of `term`. */
-  const judged = (storage: Storage, volume: Volume, term: number, of = log) =>
-    isObsolete(nameOf(of, volume), storage.view(everything), {
+  const judged = (storage: Storage, segment: Segment, term: number, of = log) =>
+    isObsolete(nameOf(of, segment), storage.view(everything), {
       index: lastIndex(storage),
       term,
     });
 
   it("is needed as long as readers of its log or of a fork can ask for a record", () => {
     const storage = filled();
-    const volume = volumeOf(0, 6);
-    archive(storage, volume);
+    const segment = segmentOf(0, 6);
+    archive(storage, segment);
     const isObsoleteAfter = (...commands: readonly Command[]): boolean => {
       run(storage, commands);
-      return judged(storage, volume, 9);
+      return judged(storage, segment, 9);
     };
     expect(isObsoleteAfter()).toBe(false);
     expect(isObsoleteAfter({ kind: "trim", name: "a", before: 5 })).toBe(false);
@@ -121,23 +121,23 @@ describe("the object of a volume", () => {
     expect(isObsoleteAfter({ kind: "delete", name: "f" })).toBe(true);
   });
 
-  it("may get its entry until one of a later term, or another volume in its place, is committed", () => {
+  it("may get its entry until one of a later term, or another segment in its place, is committed", () => {
     const storage = filled();
-    expect(judged(storage, volumeOf(0, 6), 1)).toBe(false);
-    expect(judged(storage, volumeOf(0, 6), 2)).toBe(true);
-    archive(storage, volumeOf(0, 4));
-    expect(judged(storage, volumeOf(0, 6), 1)).toBe(true);
-    expect(judged(storage, volumeOf(4, 6), 1)).toBe(false);
+    expect(judged(storage, segmentOf(0, 6), 1)).toBe(false);
+    expect(judged(storage, segmentOf(0, 6), 2)).toBe(true);
+    archive(storage, segmentOf(0, 4));
+    expect(judged(storage, segmentOf(0, 6), 1)).toBe(true);
+    expect(judged(storage, segmentOf(4, 6), 1)).toBe(false);
   });
 
   it("is left alone if its term is newer, whatever was trimmed: a shard that has split off may have it", () => {
     const storage = filled();
     run(storage, [{ kind: "trim", name: "a", before: 9 }]);
-    expect(judged(storage, volumeOf(0, 6, 5), 4)).toBe(false);
-    expect(judged(storage, volumeOf(0, 6, 5), 5)).toBe(true);
+    expect(judged(storage, segmentOf(0, 6, 5), 4)).toBe(false);
+    expect(judged(storage, segmentOf(0, 6, 5), 5)).toBe(true);
   });
 
   it("is left alone if its log is not known yet", () => {
-    expect(judged(filled(), volumeOf(0, 6, 1), 9, toIndex(50))).toBe(false);
+    expect(judged(filled(), segmentOf(0, 6, 1), 9, toIndex(50))).toBe(false);
   });
 });

@@ -60,7 +60,7 @@ const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fen
 );
 
 const part = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
-const volume = fc.record({
+const segment = fc.record({
   ...{ slot: natural, term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
   parts: fc.array(part),
 });
@@ -84,7 +84,7 @@ const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
     ...{ kind: fc.constant("document"), ...base, log: index },
     ...{ key: text, value: fc.option(fc.uint8Array()) },
   }),
-  fc.record({ kind: fc.constant("archive"), ...base, name: text, log: index, state, volume }),
+  fc.record({ kind: fc.constant("archive"), ...base, name: text, log: index, state, segment }),
 );
 
 describe("a log entry", () => {

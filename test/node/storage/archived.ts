@@ -1,7 +1,7 @@
 import { archival } from "../../../src/core/log/archive.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
-import { type Command, toSeq, type Volume } from "../../../src/core/log/types.ts";
+import { type Command, type Segment, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { appendTo, begun, command, everything, lastIndex, persist, run } from "./fixture.ts";
@@ -17,17 +17,17 @@ export function fill<T extends Storage>(storage: T, create: Command = createComm
   return storage;
 }
 
-export const volumeOf = (from: number, until: number, term = 1): Volume => {
+export const segmentOf = (from: number, until: number, term = 1): Segment => {
   const [end, timestamp] = [toSeq(until), 5 * until];
   const parts = [{ until: end, timestamp, length: 9, checksum: 7 }];
   const bytes = (until / 2) * batchBytes;
   return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, parts };
 };
 
-/** Writes the entry about a volume of that log. False: it is refused. */
-export function archive(storage: Storage, volume: Volume, now = 200): boolean {
-  const entry = archival(toIndex(1), volume, storage.view(everything), now);
+/** Writes the entry about a segment of that log. False: it is refused. */
+export function archive(storage: Storage, segment: Segment, now = 200): boolean {
+  const entry = archival(toIndex(1), segment, storage.view(everything), now);
   if (entry === null) return false;
-  storage.write(persist({ append: [command(lastIndex(storage) + 1, entry, volume.term)] }));
+  storage.write(persist({ append: [command(lastIndex(storage) + 1, entry, segment.term)] }));
   return true;
 }

@@ -4,9 +4,9 @@ import { batchesContract } from "./contract-batches.ts";
 import { compactionContract } from "./contract-compaction.ts";
 import { entriesContract } from "./contract-entries.ts";
 import { namesContract } from "./contract-names.ts";
+import { segmentsContract } from "./contract-segments.ts";
 import { transactionsContract } from "./contract-transactions.ts";
 import { viewsContract } from "./contract-views.ts";
-import { volumesContract } from "./contract-volumes.ts";
 import { begun, identity, noop, persist, type WithStorage } from "./fixture.ts";
 
 /** The contract of every implementation of `Storage`. */
@@ -17,7 +17,7 @@ export function storageContract(name: string, withStorage: WithStorage): void {
   describe(`${name}: transactions`, () => transactionsContract(withStorage));
   describe(`${name}: views`, () => viewsContract(withStorage));
   describe(`${name}: batches`, () => batchesContract(withStorage));
-  describe(`${name}: volumes`, () => volumesContract(withStorage));
+  describe(`${name}: segments`, () => segmentsContract(withStorage));
   describe(`${name}: names and touched logs`, () => namesContract(withStorage));
 }
 

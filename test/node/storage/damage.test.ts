@@ -5,15 +5,15 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { isFault, type Storage } from "../../../src/node/storage/contract.ts";
 import { column } from "../../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { archive, fill, volumeOf } from "./archived.ts";
+import { archive, fill, segmentOf } from "./archived.ts";
 import { appendTo, everything, forkOf, lastIndex, persist, run } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 
-/** A database with a row of each sort: batches, a volume, a producer's batches, a fork, a document, a trim and a deletion. */
+/** A database with a row of each sort: batches, a segment, a producer's batches, a fork, a document, a trim and a deletion. */
 function varied(): NodeDatabase {
   const database = new NodeDatabase();
   const storage = fill(new SqliteStorage(database));
-  archive(storage, volumeOf(0, 4));
+  archive(storage, segmentOf(0, 4));
   run(storage, [
     createCommand("b"),
     ...[0, 1, 2].map((seq) => appendTo("b", { producer: { id: "p", epoch: 0, seq } })),
@@ -70,7 +70,7 @@ const reads: readonly ((storage: Storage) => unknown)[] = [
     (storage: Storage) => storage.view(everything).tail(log),
     (storage: Storage) => storage.view(everything).forksOf(log),
     (storage: Storage) => storage.view(everything).batchAt(log, 1),
-    (storage: Storage) => storage.view(everything).volumes(log, 0, 9),
+    (storage: Storage) => storage.view(everything).segments(log, 0, 9),
     (storage: Storage) => storage.view(everything).lastBatch(log, "p"),
     (storage: Storage) => storage.view(everything).batch(log, "p", 0, 1),
     (storage: Storage) => storage.view(everything).documentChangedAt(log, "k"),

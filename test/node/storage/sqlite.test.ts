@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { archive, fill, volumeOf } from "./archived.ts";
+import { archive, fill, segmentOf } from "./archived.ts";
 import { storageContract } from "./contract.ts";
 import { appendTo, begun, identity, lastIndex, noop, persist, run } from "./fixture.ts";
 import { memoryStorage, NodeDatabase } from "./node-database.ts";
@@ -79,19 +79,19 @@ describe("the unsynced half", () => {
     expect(lastIndex(crashed(node))).toBe(2);
   });
 
-  it("an entry about a volume is one unit with it, and a crash undoes both", () => {
+  it("an entry about a segment is one unit with it, and a crash undoes both", () => {
     const database = new UnsyncedDatabase();
     const storage = fill(new SqliteStorage(database));
     const before = database.written;
-    expect(archive(storage, volumeOf(0, 4))).toBe(true);
+    expect(archive(storage, segmentOf(0, 4))).toBe(true);
     expect(database.written).toBe(before + 1);
     database.markDurable(before + 1);
     storage.write(persist({ truncateFrom: toIndex(12) }));
-    expect(storage.hasVolumes()).toBe(false);
+    expect(storage.hasSegments()).toBe(false);
     const restarted = crashed({ database, storage });
-    expect(restarted.view(toIndex(12)).volumes(toIndex(1), 0, 9)).toEqual([volumeOf(0, 4)]);
-    expect(archive(restarted, volumeOf(4, 8))).toBe(true);
-    expect(crashed({ database, storage }).view(toIndex(13)).volumes(toIndex(1), 4, 9)).toEqual([]);
+    expect(restarted.view(toIndex(12)).segments(toIndex(1), 0, 9)).toEqual([segmentOf(0, 4)]);
+    expect(archive(restarted, segmentOf(4, 8))).toBe(true);
+    expect(crashed({ database, storage }).view(toIndex(13)).segments(toIndex(1), 4, 9)).toEqual([]);
   });
 
   it("numbers of lost units are not reused, so a late completion of one has no effect", () => {

@@ -213,7 +213,7 @@ export class Finale {
     return 2 * lag * (network.latencyMsMax + disk.syncMsMax);
   }
 
-  /** A leader stays awake while it has records to archive. Each may be a volume of its own, with some calls. */
+  /** A leader stays awake while it has records to archive. Each may be a segment of its own, with some calls. */
   #archivingMs(): number {
     const { plan, oracle } = this.#ground.world;
     const { heartbeatMs, electionTimeoutMs } = plan.options;

@@ -11,7 +11,7 @@ interface Rows {
 
 /**
  * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest incarnation's
- * state, documents, volumes, and batches from the first record on that can be read and is in no volume.
+ * state, documents, segments, and batches from the first record on that can be read and is in no segment.
  */
 export function liveRows(replay: Replay, index: number, entryAt: (index: number) => Entry): Rows {
   const live = new Map<number, boolean>();
@@ -37,13 +37,13 @@ function rowsOf(incarnation: ReplayedIncarnation, index: number): ReadonlyMap<nu
   const documents = new Map(incarnation.documents.map((document) => [document.key, document.index]));
   const first = Math.max(needed, incarnation.state.archived);
   const batches = incarnation.batches.filter((batch) => batch.end > first).map((batch) => batch.index);
-  const volumes = incarnation.volumes
-    .filter(({ volume }) => volume.until > needed)
-    .map((volume) => volume.index);
+  const segments = incarnation.segments
+    .filter(({ segment }) => segment.until > needed)
+    .map((segment) => segment.index);
   // It identifies a retry, even if its records are trimmed or archived.
   const lastOf = new Map(incarnation.batches.map((batch) => [batch.producer, batch.index]));
   lastOf.delete(null);
-  const whole = [incarnation.stateIndex, ...documents.values(), ...batches, ...volumes];
+  const whole = [incarnation.stateIndex, ...documents.values(), ...batches, ...segments];
   return new Map([
     ...[...lastOf.values()].map((row) => [row, false] as const),
     ...whole.map((row) => [row, true] as const),

@@ -14,10 +14,10 @@ export function countReached(replay: Replay, coverage: Coverage): void {
 function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {
   const { source, state, name, documents } = incarnation;
   const consumers = new Set(documents.map(({ key }) => key).filter((key) => key.startsWith(CONSUMER_PREFIX)));
-  const isForkedInside = source !== null && source.volumeStart(state.start) < state.start;
+  const isForkedInside = source !== null && source.segmentStart(state.start) < state.start;
   return [
-    ...incarnation.volumes.map(() => "records were archived"),
-    ...(isForkedInside ? ["a log was forked inside a volume"] : []),
+    ...incarnation.segments.map(() => "records were archived"),
+    ...(isForkedInside ? ["a log was forked inside a segment"] : []),
     ...(source === null ? [] : ["a log was forked"]),
     ...(source?.source === undefined || source.source === null ? [] : ["a fork was forked"]),
     ...(source !== null && source.endedAt < incarnation.endedAt ? ["a fork outlived its source"] : []),

@@ -73,8 +73,8 @@ export class Replay {
 
   #apply({ index, term, data }: Entry, madeAt: number): void {
     const logged = decodeLogEntry(data);
-    const isOwn = logged.kind !== "archive" || logged.volume.term === term;
-    require(isOwn, "archive", () => `entry ${index} of term ${term} is about a volume of another term`);
+    const isOwn = logged.kind !== "archive" || logged.segment.term === term;
+    require(isOwn, "archive", () => `entry ${index} of term ${term} is about a segment of another term`);
     const incarnation =
       logged.kind === "create" ? this.#create(index, logged, madeAt) : this.#change(index, logged, madeAt);
     const { tail } = incarnation;
@@ -178,19 +178,24 @@ export class Replay {
       `entry ${index} trims ${incarnation.name} to ${state.earliest}`);
   }
 
-  /** A volume has whole batches, and follows the one before, unless the records between them were trimmed. */
-  #archive(index: Index, incarnation: ReplayedIncarnation, { state, volume, timestamp }: ArchiveEntry): void {
-    const { from, until } = volume;
+  /** A segment has whole batches, and follows the one before, unless the records between them were trimmed. */
+  #archive(
+    index: Index,
+    incarnation: ReplayedIncarnation,
+    { state, segment, timestamp }: ArchiveEntry,
+  ): void {
+    const { from, until } = segment;
     const last = incarnation.batches.find(({ end }) => end === until);
     const isNext =
       from >= incarnation.state.archived && state.archived === until && timestamp === incarnation.timestamp;
     const isWhole = from === incarnation.state.start || incarnation.batches.some(({ end }) => end === from);
-    const isRight = volume.timestamp === last?.timestamp && volume.bytes === incarnation.bytesBefore(until);
+    const isRight = segment.timestamp === last?.timestamp && segment.bytes === incarnation.bytesBefore(until);
     require(isNext && isWhole && isRight, "archive", () => `entry ${index} archives [${from}, ${until})`);
-    require(volume.slot === incarnation.slot, "archive", () => `entry ${index} has a volume in another slot`);
+    require(segment.slot === incarnation.slot, "archive", () =>
+      `entry ${index} has a segment in another slot`);
     incarnation.state = { ...incarnation.state, archived: until };
     this.#alter(index, incarnation, state);
-    incarnation.volumes.push({ index, volume });
+    incarnation.segments.push({ index, segment });
   }
 
   /** All that a client can't change stays as it is. */
@@ -199,10 +204,10 @@ export class Replay {
     require(state.closed || !closed, "closed for ever", () =>
       `entry ${index} opens ${incarnation.name} again`);
     const { earliest, fencingToken, closedBy, writerSeq, trimmedBytes, changedAt } = state;
-    // Those of a volume count once all of it is trimmed.
+    // Those of a segment count once all of it is trimmed.
     const isRight =
       trimmedBytes <= incarnation.bytesBefore(earliest) &&
-      trimmedBytes >= incarnation.bytesBefore(incarnation.volumeStart(earliest));
+      trimmedBytes >= incarnation.bytesBefore(incarnation.segmentStart(earliest));
     require(isRight, "replay", () => `entry ${index} miscounts what it trims`);
     const allowed = {
       earliest,

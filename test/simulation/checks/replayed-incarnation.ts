@@ -1,6 +1,6 @@
 import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/documents.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
-import type { AppSnapshot, LogState, Volume } from "../../../src/core/log/types.ts";
+import type { AppSnapshot, LogState, Segment } from "../../../src/core/log/types.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
 
 /** An incarnation of a log as one of its entries left it. */
@@ -59,7 +59,7 @@ export class ReplayedIncarnation {
   readonly retentions: Change[] = [];
   /** When it began, on the clock of the leader that decided on it. */
   readonly madeAt: number;
-  readonly volumes: { readonly index: number; readonly volume: Volume }[] = [];
+  readonly segments: { readonly index: number; readonly segment: Segment }[] = [];
   /** The state after its newest entry, at `stateIndex`. */
   state: LogState;
   stateIndex: number;
@@ -81,10 +81,10 @@ export class ReplayedIncarnation {
     source?.forks.push(this);
   }
 
-  /** Where the volume begins that has record `seq`, or else this record. */
-  volumeStart(seq: number): number {
-    const holder = this.volumes.find(({ volume }) => volume.from <= seq && seq < volume.until);
-    return holder?.volume.from ?? seq;
+  /** Where the segment begins that has record `seq`, or else this record. */
+  segmentStart(seq: number): number {
+    const holder = this.segments.find(({ segment }) => segment.from <= seq && seq < segment.until);
+    return holder?.segment.from ?? seq;
   }
 
   /** Bytes of its batches that end at or before this record. */

@@ -29,15 +29,15 @@ export class Tidiness {
   }
 
   /**
-   * The bucket has the volumes that readers may need, and nothing else, but for objects of a leader with records that can still be
+   * The bucket has the segments that readers may need, and nothing else, but for objects of a leader with records that can still be
    * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't.
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
     const incarnations = [...this.#replay.names.values()].flat();
     const needed = incarnations.flatMap((incarnation) => {
       const first = firstNeeded(incarnation, last);
-      return incarnation.volumes.flatMap(({ volume }) =>
-        volume.until > first ? nameOf(incarnation.id, volume) : [],
+      return incarnation.segments.flatMap(({ segment }) =>
+        segment.until > first ? nameOf(incarnation.id, segment) : [],
       );
     });
     const led = machines.flatMap(({ leads, status }) => (leads ? (status?.currentTerm ?? []) : []));

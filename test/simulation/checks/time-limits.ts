@@ -25,11 +25,11 @@ function firstRetained({ state, tail, batches }: ReplayedIncarnation, now: numbe
   return Math.max(...bounds);
 }
 
-/** Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in the same volume. */
+/** Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in the same segment. */
 export function retains(incarnation: ReplayedIncarnation, earliest: number, now: number): boolean {
   const first = firstRetained(incarnation, now);
-  const least = incarnation.volumeStart(first);
-  // While a fork's own first volume stays, the records that it inherited stay too.
+  const least = incarnation.segmentStart(first);
+  // While a fork's own first segment stays, the records that it inherited stay too.
   const keepsInherited = least < first && least === incarnation.state.start;
   return earliest <= first && (earliest >= least || keepsInherited);
 }

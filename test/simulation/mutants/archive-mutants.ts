@@ -1,23 +1,23 @@
-import { hasForks, hasVolumes, type Mutant } from "./mutant.ts";
+import { hasForks, hasSegments, type Mutant } from "./mutant.ts";
 
 /** Faults in the archive: in what is written there, what an entry says of it, and what is removed. */
 export const archiveMutants: readonly Mutant[] = [
   {
-    name: "rows go before their volume is durable",
+    name: "rows go before their segment is durable",
     file: "src/node/archive/archiver.ts",
-    original: "() => this.#verify(log, volume, 0, 0));",
-    fault: "() => this.#parts.enter(() => this.#commit(log, volume)));",
+    original: "() => this.#verify(log, segment, 0, 0));",
+    fault: "() => this.#parts.enter(() => this.#commit(log, segment)));",
   },
   {
-    name: "a volume of a deposed leader is taken for true",
-    suits: hasVolumes,
+    name: "a segment of a deposed leader is taken for true",
+    suits: hasSegments,
     file: "src/node/archive/archiver.ts",
-    original: 'if (role.name !== "leader" || currentTerm !== volume.term) return;',
-    fault: 'if (role.name !== "leader" || currentTerm < volume.term) return;',
+    original: 'if (role.name !== "leader" || currentTerm !== segment.term) return;',
+    fault: 'if (role.name !== "leader" || currentTerm < segment.term) return;',
   },
   {
     name: "a fork's history is removed from the archive",
-    suits: (plan) => hasVolumes(plan) && hasForks(plan),
+    suits: (plan) => hasSegments(plan) && hasForks(plan),
     file: "src/core/log/archive.ts",
     original: "if (until <= firstNeeded(log, view, known)) return true;",
     fault: "if (until <= (presentIncarnation(log, view)?.state.earliest ?? until)) return true;",
@@ -29,21 +29,21 @@ export const archiveMutants: readonly Mutant[] = [
     fault: "return named.term <= term ||",
   },
   {
-    name: "a volume is taken that does not follow the one before",
-    suits: hasVolumes,
+    name: "a segment is taken that does not follow the one before",
+    suits: hasSegments,
     file: "src/core/log/archive.ts",
-    original: "if (nextToArchive(incarnation, view) !== volume.from) return null;",
+    original: "if (nextToArchive(incarnation, view) !== segment.from) return null;",
     fault: "",
   },
   {
     name: "a deposed leader removes what its successor has written",
-    suits: hasVolumes,
+    suits: hasSegments,
     file: "src/core/log/archive.ts",
     original: "from < nextToArchive(incarnation, view);",
     fault: "from !== nextToArchive(incarnation, view);",
   },
   {
-    name: "damaged bytes are taken for a volume",
+    name: "damaged bytes are taken for a segment",
     file: "src/core/log/entry-codec.ts",
     original: "return bytes.length === length && crc32c(bytes) === checksum;",
     fault: "return bytes.length === length || crc32c(bytes) === checksum;",
@@ -68,9 +68,9 @@ export const archiveMutants: readonly Mutant[] = [
     fault: "later.idx <= ?4 AND (later.producer_epoch, later.producer_seq) <",
   },
   {
-    name: "a trimmed volume stays",
+    name: "a trimmed segment stays",
     file: "src/node/storage/dead.ts",
-    original: "removed += rows.removeVolumes(unread, rowsMax - removed);",
+    original: "removed += rows.removeSegments(unread, rowsMax - removed);",
     fault: "removed += 0;",
   },
   {

@@ -25,5 +25,5 @@ export const hasForks = (plan: Plan): boolean => isLively(plan) && plan.clients.
 export const hasSnapshots = (plan: Plan): boolean =>
   isLively(plan) && plan.nodes > 1 && plan.options.tailEntries <= 10 && plan.options.appendBytesMax <= 300;
 
-export const hasVolumes = (plan: Plan): boolean =>
-  isLively(plan) && plan.options.archive.rule.afterBytes === 1 && plan.options.archive.volumeBytes === 1;
+export const hasSegments = (plan: Plan): boolean =>
+  isLively(plan) && plan.options.archive.rule.afterBytes === 1 && plan.options.archive.segmentBytes === 1;

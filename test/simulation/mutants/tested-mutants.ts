@@ -81,12 +81,12 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "a late call",
   },
   {
-    name: "half of a snapshot says which volumes are obsolete",
+    name: "half of a snapshot says which segments are obsolete",
     file: "src/node/archive/reclaimer.ts",
     original: "snapshot.index, snapshot.readableIndex",
     fault: "snapshot.index",
     tests: "test/routing/half-snapshot.test.ts",
-    named: "volumes",
+    named: "segments",
   },
   {
     name: "a sleeping leader does not hear that it was removed",
@@ -105,7 +105,7 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "its removal for good",
   },
   {
-    name: "a volume goes before all members know of the trim",
+    name: "a segment goes before all members know of the trim",
     file: "src/node/archive/reclaimer.ts",
     original: "Math.min(commitIndex, role.durableIndex, ...held)",
     fault: "Math.min(commitIndex, ...held.slice(0, 0))",

@@ -318,8 +318,8 @@ export class Disk implements Storage {
     return this.#inner.steps();
   }
 
-  hasVolumes(): boolean {
-    return this.#inner.hasVolumes();
+  hasSegments(): boolean {
+    return this.#inner.hasSegments();
   }
 
   names(range: NameRange): readonly string[] {

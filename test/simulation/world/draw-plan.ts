@@ -129,7 +129,7 @@ function withSmallDisks(plan: Plan, random: Random): Plan {
   };
 }
 
-/** Drawn after all the others, for the same reason. A volume has a few records, or a few dozen. */
+/** Drawn after all the others, for the same reason. A segment has a few records, or a few dozen. */
 function withArchive(plan: Plan, random: Random): Plan {
   if (!random.chance(on)) return plan;
   const { electionTimeoutMs } = plan.options;
@@ -138,7 +138,7 @@ function withArchive(plan: Plan, random: Random): Plan {
   const afterAgeMs = afterBytes === null ? electionTimeoutMs * random.between(1, 10) : null;
   const archive = {
     rule: { afterBytes, afterAgeMs },
-    volumeBytes: random.pick([1, 50, 50, 200]),
+    segmentBytes: random.pick([1, 50, 50, 200]),
     partBytes: random.pick([1, 50, 1_000]),
     lookMs: electionTimeoutMs * random.pick([0, 1, 5]),
     retryMs: electionTimeoutMs,
@@ -204,7 +204,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     },
     archive: {
       rule: { afterBytes: null, afterAgeMs: null },
-      ...{ volumeBytes: 1, partBytes: 1, lookMs: 0, retryMs: 0, patrolMs: 0 },
+      ...{ segmentBytes: 1, partBytes: 1, lookMs: 0, retryMs: 0, patrolMs: 0 },
     },
   };
 }

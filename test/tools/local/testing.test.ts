@@ -31,8 +31,8 @@ test("a token protects the buckets on all ports of a cluster", async () => {
   await using _timberline = await startTimberline({ nodes: 1, token: "t" });
   const [miniflare] = started.mock.contexts as Miniflare[];
   const bucket = await miniflare?.getR2Bucket("ARCHIVE");
-  await bucket?.put("volume", "records");
-  const answer = await fetch(new URL("/cdn-cgi/local/r2/public/ARCHIVE/volume", await miniflare?.ready));
+  await bucket?.put("segment", "records");
+  const answer = await fetch(new URL("/cdn-cgi/local/r2/public/ARCHIVE/segment", await miniflare?.ready));
   expect(answer.status).toBeGreaterThanOrEqual(400);
   expect(await answer.text()).not.toContain("records");
 });

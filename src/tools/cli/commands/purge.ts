@@ -16,10 +16,10 @@ export const purge = command({
     const cluster = connect().timberline.cluster();
     say(`This erases the cluster ${name} with all its logs and its archive, for good. Backups stay.`);
     await confirmByName(name, confirm);
-    await answer(await cluster.purge(name), ({ shards, nodes, volumes }) =>
-      nodes + volumes === 0
+    await answer(await cluster.purge(name), ({ shards, nodes, segments }) =>
+      nodes + segments === 0
         ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
-        : `Erased ${name}: ${count(nodes, "node")} in ${count(shards.length, "shard")}, and ${count(volumes, "volume")} of the archive.`,
+        : `Erased ${name}: ${count(nodes, "node")} in ${count(shards.length, "shard")}, and ${count(segments, "segment")} of the archive.`,
     );
   },
 });

@@ -15,7 +15,7 @@ import {
 export const partLimits = { bytesMax: 1_048_576, countMax: 5_000 };
 
 /**
- * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A volume that was begun is still read
+ * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was begun is still read
  * to its end.
  */
 const queriesMax = 900;
@@ -80,7 +80,7 @@ export class BackupSource {
   }
 
   /**
-   * A page of rows. The records of a volume come just before its row. So a backup with the row always has the records too, and a
+   * A page of rows. The records of a segment come just before its row. So a backup with the row always has the records too, and a
    * fork's records come after the rows of its source.
    */
   protected async *partsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
@@ -99,12 +99,12 @@ export class BackupSource {
     if (reached < upTo) yield { kind: "rows", after: reached, upTo, entries: entries.slice(begin) };
   }
 
-  /** The records of a volume. `index` is that of the page with its row. */
+  /** The records of a segment. `index` is that of the page with its row. */
   protected async *archived(
-    { log, volume }: ArchiveEntry,
+    { log, segment }: ArchiveEntry,
     index: Index,
   ): AsyncGenerator<Part, void, undefined> {
-    const { from, until } = volume;
+    const { from, until } = segment;
     for (let next = from; next < until; ) {
       this.queries += 1;
       const query = { kind: "archived", log, from: next, until, bytesMax: partLimits.bytesMax } as const;

@@ -15,11 +15,11 @@ export const purgeOutput = z
   .object({
     shards: z.array(z.string()).describe("The ids of the shards that had nodes."),
     nodes: z.int().describe("How many nodes were erased."),
-    volumes: z.int().describe("How many objects were deleted from the archive."),
+    segments: z.int().describe("How many objects were deleted from the archive."),
   })
   .openapi("Purged", {
     description: "What this request has erased.",
-    example: { shards: ["0", "8"], nodes: 6, volumes: 120 },
+    example: { shards: ["0", "8"], nodes: 6, segments: 120 },
   });
 
 /** `POST /v1/cluster/purge`. */

@@ -106,15 +106,15 @@ export class SalvageSource extends BackupSource {
     yield* super.partsOf(page, after);
   }
 
-  /** A volume may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless the trim follows. */
+  /** A segment may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless the trim follows. */
   protected override async *archived(
-    { log, volume }: ArchiveEntry,
+    { log, segment }: ArchiveEntry,
     index: Index,
   ): AsyncGenerator<Part, void, undefined> {
     let offset = 0;
     let isWhole = true;
-    for (const part of volume.parts) {
-      const { entries } = await this.#ask({ kind: "salvage-part", name: nameOf(log, volume), offset, part });
+    for (const part of segment.parts) {
+      const { entries } = await this.#ask({ kind: "salvage-part", name: nameOf(log, segment), offset, part });
       if (entries === null) isWhole = false;
       else yield { kind: "archived", entries };
       offset += part.length;

@@ -4,22 +4,22 @@ import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import { archive, fill, volumeOf } from "./archived.ts";
+import { archive, fill, segmentOf } from "./archived.ts";
 import { appendTo, begun, everything, forkOf, lastIndex, persist, run, type WithStorage } from "./fixture.ts";
 
-/** What is known of the archive: a volume is there exactly as long as its entry. */
-export function volumesContract(withStorage: WithStorage): void {
+/** What is known of the archive: a segment is there exactly as long as its entry. */
+export function segmentsContract(withStorage: WithStorage): void {
   const ends = (storage: Storage, from = 0, upTo: number = everything) =>
     storage
       .view(toIndex(upTo))
-      .volumes(toIndex(1), from, 9)
+      .segments(toIndex(1), from, 9)
       .map(({ until }) => until);
 
-  /** The log's volumes are the entries 12 to 14. */
+  /** The log's segments are the entries 12 to 14. */
   const archived = (storage: Storage): Storage => {
-    expect(fill(storage).hasVolumes()).toBe(false);
-    for (const from of [0, 4, 8]) expect(archive(storage, volumeOf(from, from + 4))).toBe(true);
-    expect(storage.hasVolumes()).toBe(true);
+    expect(fill(storage).hasSegments()).toBe(false);
+    for (const from of [0, 4, 8]) expect(archive(storage, segmentOf(from, from + 4))).toBe(true);
+    expect(storage.hasSegments()).toBe(true);
     return storage;
   };
 
@@ -29,7 +29,7 @@ export function volumesContract(withStorage: WithStorage): void {
     for (let runs = 0; !storage.removeDead(rowsMax); runs++) expect(runs).toBeLessThan(100);
   };
 
-  it("a log has its volumes in order, from a record on, as of an index", () =>
+  it("a log has its segments in order, from a record on, as of an index", () =>
     withStorage((storage) => {
       archived(storage);
       expect([ends(storage), ends(storage, 4), ends(storage, 12)]).toEqual([[4, 8, 12], [8, 12], []]);
@@ -40,10 +40,10 @@ export function volumesContract(withStorage: WithStorage): void {
     withStorage((storage) => {
       archived(storage).write(persist({ truncateFrom: toIndex(13) }));
       expect(ends(storage)).toEqual([4]);
-      expect(archive(storage, volumeOf(4, 10))).toBe(true);
+      expect(archive(storage, segmentOf(4, 10))).toBe(true);
       expect(ends(storage)).toEqual([4, 10]);
       storage.write(persist({ truncateFrom: toIndex(12) }));
-      expect(storage.hasVolumes()).toBe(false);
+      expect(storage.hasSegments()).toBe(false);
     }));
 
   it("they stay when the state that came with them is replaced, and go when they are trimmed", () =>
@@ -55,22 +55,22 @@ export function volumesContract(withStorage: WithStorage): void {
       expect(ends(storage)).toEqual([12]);
       run(storage, [{ kind: "delete", name: "a" }]);
       compact(storage);
-      expect(storage.hasVolumes()).toBe(false);
+      expect(storage.hasSegments()).toBe(false);
     }));
 
   it("one whose entry had the log's state goes with the next state, if only a fork needed it", () =>
     withStorage((storage) => {
       run(fill(storage), [forkOf("a", "f", 8), { kind: "trim", name: "a", before: 9 }]);
-      expect(archive(storage, volumeOf(0, 4))).toBe(true);
+      expect(archive(storage, segmentOf(0, 4))).toBe(true);
       run(storage, [{ kind: "delete", name: "f" }]);
       compact(storage);
       run(storage, [{ kind: "fence", name: "a", token: "t" }]);
       compact(storage);
-      expect(storage.hasVolumes()).toBe(false);
+      expect(storage.hasSegments()).toBe(false);
     }));
 
   it.each([100, 1])(
-    "a producer stays known for as long as a volume has its records, by one row, %i rows at a time",
+    "a producer stays known for as long as a segment has its records, by one row, %i rows at a time",
     (rowsMax) =>
       withStorage((storage) => {
         const of = (id: string, seq = 0) =>
@@ -91,8 +91,8 @@ export function volumesContract(withStorage: WithStorage): void {
         ];
         run(begun(storage), [createCommand("a"), ...producing], { now: 0 });
         const afterYears = 100 * PRODUCER_MEMORY_MS;
-        // The entries 2 and 3 are in the first volume, and 4 and 5 in the second.
-        expect(archive(storage, volumeOf(0, 4), afterYears)).toBe(true);
+        // The entries 2 and 3 are in the first segment, and 4 and 5 in the second.
+        expect(archive(storage, segmentOf(0, 4), afterYears)).toBe(true);
         compact(storage, rowsMax);
         expect(batches()).toEqual([
           [3, false],
@@ -101,8 +101,8 @@ export function volumesContract(withStorage: WithStorage): void {
           [6, true],
         ]);
         run(storage, [of("q", 1)], { now: afterYears });
-        expect(archive(storage, volumeOf(4, 10), afterYears)).toBe(true);
-        expect(archive(storage, volumeOf(10, 12), afterYears)).toBe(true);
+        expect(archive(storage, segmentOf(4, 10), afterYears)).toBe(true);
+        expect(archive(storage, segmentOf(10, 12), afterYears)).toBe(true);
         compact(storage, rowsMax);
         expect(batches()).toEqual([
           [5, false],
@@ -119,7 +119,7 @@ export function volumesContract(withStorage: WithStorage): void {
     withStorage((storage) => {
       const rows = archived(storage).rows(toIndex(12), everything, 10_000, 9);
       storage.write(persist({ truncateFrom: toIndex(1) }));
-      expect(storage.hasVolumes()).toBe(false);
+      expect(storage.hasSegments()).toBe(false);
       const metadata = { index: toIndex(14), term: 1, readableIndex: toIndex(14) };
       storage.write(persist({ snapshot: { metadata, rows } }));
       expect(ends(storage)).toEqual([4, 8, 12]);
