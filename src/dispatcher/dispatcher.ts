@@ -6,7 +6,7 @@ import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { tenantQuotaOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
 import { backingOf } from "../routing/subscription-store.ts";
-import type { Note } from "./registry.ts";
+import type { StorageKey } from "./registry.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** How late an alarm may be before it counts as lost, ms. */
@@ -16,7 +16,7 @@ const CLUSTER = "cluster";
 const ARMED = "armed";
 
 /**
- * Serves and delivers the subscriptions of one cluster, and is named after it. It stores only an alarm, a few notes (`Note`),
+ * Serves and delivers the subscriptions of one cluster, and is named after it. It stores only an alarm, a few values (`StorageKey`),
  * and the keys. Everything else is replicated in the cluster. Without work it has no alarm, and costs nothing.
  *
  * Once `CLUSTER` names another cluster, it does nothing: it would deliver that cluster's wakes a second time. If the name comes
@@ -86,9 +86,9 @@ export class TimberlineDispatcher extends DurableObject<Env> {
     const { now, random } = api.world;
     const arm = (at: number): void => this.#arm(cluster, at);
     const { kv } = this.ctx.storage;
-    const note = (name: Note, text: string): void => kv.put(name, text);
-    const noted = (name: Note): string | null => kv.get<string>(name) ?? null;
-    const around = { now, random, arm, note, noted };
+    const save = (name: StorageKey, text: string): void => kv.put(name, text);
+    const saved = (name: StorageKey): string | null => kv.get<string>(name) ?? null;
+    const around = { now, random, arm, save, saved };
     this.#subscriptions = new Subscriptions(backingOf(api, begin), around, tenantQuotaOf(this.env));
     return this.#subscriptions;
   }

@@ -10,10 +10,10 @@ import type { RegistryParts } from "./registry.ts";
  * not in the cluster. So backups do not have them, and anonymous callers who ask for them wake no node. Lost keys are replaced.
  */
 export class Keyring {
-  readonly #around: Pick<RegistryParts, "now" | "note" | "noted">;
+  readonly #around: Pick<RegistryParts, "now" | "save" | "saved">;
   #signing: { readonly x: string; readonly key: SigningKey } | null = null;
 
-  constructor(around: Pick<RegistryParts, "now" | "note" | "noted">) {
+  constructor(around: Pick<RegistryParts, "now" | "save" | "saved">) {
     this.#around = around;
   }
 
@@ -28,10 +28,10 @@ export class Keyring {
 
   /** The secret that signs the tokens of workers. Never published. */
   secret(): string {
-    const there = this.#around.noted("secret");
+    const there = this.#around.saved("secret");
     if (there !== null) return there;
     const secret = newSecret();
-    this.#around.note("secret", secret);
+    this.#around.save("secret", secret);
     return secret;
   }
 
@@ -39,7 +39,7 @@ export class Keyring {
   async ofCallers(): Promise<CallerKeys> {
     const ring = this.#ring;
     const keys = ring === null ? [] : publicKeysOf(ring, this.#around.now());
-    return { published: await Promise.all(keys.map(publishedKey)), secret: this.#around.noted("secret") };
+    return { published: await Promise.all(keys.map(publishedKey)), secret: this.#around.saved("secret") };
   }
 
   /** A new key signs from now on, and no earlier key is published any more. Without a key there is nothing to do. */
@@ -60,12 +60,12 @@ export class Keyring {
   }
 
   get #ring(): KeyRing | null {
-    const text = this.#around.noted("keys");
+    const text = this.#around.saved("keys");
     return text === null ? null : (JSON.parse(text) as KeyRing);
   }
 
   #keep(ring: KeyRing): void {
-    this.#around.note("keys", JSON.stringify(ring));
+    this.#around.save("keys", JSON.stringify(ring));
   }
 }
 

@@ -70,7 +70,7 @@ export class KnownSubscription {
   }
 
   /**
-   * Whether the subscription is idle, without news, and likely to stay so. A busy subscription would enter and leave the note
+   * Whether the subscription is idle, without news, and likely to stay so. A busy subscription would enter and leave the hint
    * `Checked` with each append.
    */
   get isQuiet(): boolean {
@@ -138,29 +138,29 @@ export function mergedNews(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
-/** The notes of the object, as in `RegistryParts`. */
-interface Notes {
-  note(name: "checked", text: string): void;
-  noted(name: "checked"): string | null;
+/** The storage of the object, as in `RegistryParts`. */
+interface HintStorage {
+  save(name: "checked", text: string): void;
+  saved(name: "checked"): string | null;
 }
 
-/** The most versions in the note, which is one row. A new instance looks at the subscriptions that did not fit. */
+/** The most versions in the hint, which is one row. A new instance looks at the subscriptions that did not fit. */
 const versionsMax = 50_000;
 
 /**
- * A stored note that lists the versions of the subscriptions that are idle and have no unchecked news. A new instance need not
- * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the note.
+ * A stored hint that lists the versions of the subscriptions that are idle and have no unchecked news. A new instance need not
+ * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
  */
 export class Checked {
-  readonly #around: Notes;
-  /** What the note says now. */
+  readonly #around: HintStorage;
+  /** What the hint says now. */
   #versions: ReadonlySet<number>;
   /** The versions that the previous instance has checked. They are kept until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
-  constructor(around: Notes) {
+  constructor(around: HintStorage) {
     this.#around = around;
-    this.#versions = new Set<number>(JSON.parse(around.noted("checked") ?? "[]"));
+    this.#versions = new Set<number>(JSON.parse(around.saved("checked") ?? "[]"));
     this.#inherited = this.#versions;
   }
 
@@ -175,7 +175,7 @@ export class Checked {
   }
 
   /**
-   * Empties the note, because news has come that can't be matched yet. `areKept`: this instance remembers that news until it
+   * Empties the hint, because news has come that can't be matched yet. `areKept`: this instance remembers that news until it
    * has read the subscriptions.
    */
   suspend(areKept: boolean): void {
@@ -183,7 +183,7 @@ export class Checked {
     if (!areKept) this.#inherited = new Set();
   }
 
-  /** Takes each subscription with news out of the note. */
+  /** Takes each subscription with news out of the hint. */
   dropWithNews(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ hasNews }) => hasNews).map(({ stored }) => stored.version);
     const dropped = new Set(versions.filter((version) => this.#versions.has(version)));
@@ -191,7 +191,7 @@ export class Checked {
   }
 
   /**
-   * Rewrites the note from all subscriptions. No look may be under way, because a look takes the news out of its subscription.
+   * Rewrites the hint from all subscriptions. No look may be under way, because a look takes the news out of its subscription.
    */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);
@@ -202,7 +202,7 @@ export class Checked {
     const isSame =
       versions.length === this.#versions.size && versions.every((version) => this.#versions.has(version));
     if (isSame) return;
-    this.#around.note("checked", JSON.stringify(versions));
+    this.#around.save("checked", JSON.stringify(versions));
     this.#versions = new Set(versions);
   }
 }

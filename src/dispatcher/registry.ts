@@ -32,16 +32,16 @@ export interface RegistryParts {
   /** Sets the alarm for `at` or earlier, ms since the epoch. It rings even if this instance is lost. */
   arm(at: number): void;
   /** Keeps a text, even if this object is lost. */
-  note(name: Note, text: string): void;
-  /** What was noted last under this name; null: nothing yet. */
-  noted(name: Note): string | null;
+  save(name: StorageKey, text: string): void;
+  /** What was saved last under this name; null: nothing yet. */
+  saved(name: StorageKey): string | null;
 }
 
 /**
  * What the object stores itself, in addition to its alarm: the delays, owners and checked versions of the subscriptions as JSON,
  * their keys, and when a subscription was last changed.
  */
-export type Note = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
+export type StorageKey = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
 
 /**
  * A step of a subscription, computed from its current state. It may be computed several times, and is written once. If it
@@ -84,12 +84,12 @@ export class Registry {
 
   /** `SubscriptionDelays` as JSON, as they were after the last write. */
   get delays(): string {
-    return this.#around.noted("delays") ?? JSON.stringify(delaysOf([]));
+    return this.#around.saved("delays") ?? JSON.stringify(delaysOf([]));
   }
 
   /** How many subscriptions each tenant has: pairs of prefix and number, as JSON. */
   get owners(): string {
-    return this.#around.noted("owners") ?? "[]";
+    return this.#around.saved("owners") ?? "[]";
   }
 
   load(): Promise<void> {
@@ -157,7 +157,7 @@ export class Registry {
     }
     if (subscription.lacksRoom) warnOfNoRoom(subscription.id);
     this.#learn({ subscription, version });
-    this.#note();
+    this.#saveMetrics();
     return true;
   }
 
@@ -169,7 +169,7 @@ export class Registry {
       const { version } = known.stored;
       if ((await this.#guarded(() => this.#store.put(id, null, version))) !== null) this.#forget(known);
       else await this.#reload(id);
-      this.#note();
+      this.#saveMetrics();
       return this.find(id) && "conflict";
     });
   }
@@ -204,7 +204,7 @@ export class Registry {
       known.learn({ subscription, version: written });
     }
     this.arm(known);
-    this.#note();
+    this.#saveMetrics();
     return written !== null;
   }
 
@@ -244,7 +244,7 @@ export class Registry {
     // No news arrives when other subscriptions make room, so check for that here.
     for (const known of this.all()) if (this.#hasGainedRoom(known.stored.subscription)) known.addNews("all");
     this.#checked.loaded();
-    this.#note();
+    this.#saveMetrics();
     this.#isLoaded = true;
   }
 
@@ -252,14 +252,14 @@ export class Registry {
     return subscription.lacksRoom !== false && subscription.links.length < this.linksMax(subscription);
   }
 
-  /** Notes the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
-  #note(): void {
+  /** Saves the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
+  #saveMetrics(): void {
     const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription)));
-    if (delays !== this.delays) this.#around.note("delays", delays);
+    if (delays !== this.delays) this.#around.save("delays", delays);
     const counts = new Map<string, number>();
     for (const { tenant } of this.#known.values()) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
     const owners = JSON.stringify([...counts].sort());
-    if (owners !== this.owners) this.#around.note("owners", owners);
+    if (owners !== this.owners) this.#around.save("owners", owners);
   }
 
   async #reload(id: string): Promise<void> {

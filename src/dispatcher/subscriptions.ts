@@ -281,7 +281,7 @@ class Changes {
   constructor(registry: Registry, around: RegistryParts) {
     this.#registry = registry;
     this.#around = around;
-    this.#forgottenTo = Number(around.noted("changedAt"));
+    this.#forgottenTo = Number(around.saved("changedAt"));
   }
 
   /**
@@ -319,7 +319,7 @@ class Changes {
     this.#beganAt.delete(key);
     this.#beganAt.set(key, latest);
     const now = this.#around.now();
-    if (kind !== "put") this.#around.note("changedAt", String(now));
+    if (kind !== "put") this.#around.save("changedAt", String(now));
     for (const [old, at] of this.#beganAt) {
       if (Math.abs(now - at) < rememberedMs) break;
       this.#beganAt.delete(old);

@@ -37,7 +37,7 @@ import { Splitter } from "./splits/splitter.ts";
 import type { Boot, Write } from "./storage/contract.ts";
 import { WriteBehind } from "./storage/write-behind.ts";
 import { Compaction } from "./tasks/compaction.ts";
-import type { Notes } from "./tasks/notes.ts";
+import type { Hints } from "./tasks/hints.ts";
 import { Notifier } from "./tasks/notifier.ts";
 import { Placement, rankIn } from "./tasks/placement.ts";
 import { Replacer } from "./tasks/replacer.ts";
@@ -132,15 +132,15 @@ export class Member {
     this.#replacer = new Replacer({ ...node, identity: boot.identity, write });
     const limiter = this.#openLimiter(options);
     this.replica = new Replica(node, new PartCache(host.archive, limiter), limiter);
-    const notes: Notes = JSON.parse(boot.notes ?? "{}");
-    this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, notes);
+    const hints: Hints = JSON.parse(boot.hints ?? "{}");
+    this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, hints);
     this.#compaction = new Compaction(node, options);
     const propose = (entry: LogEntry): boolean => this.#proposeStep(entry);
     this.splitter = new Splitter({ ...node, identity: boot.identity, propose }, options);
-    this.growth = new Growth(node, options.split, this.#storageLimit, notes);
-    this.#sweeper = new Sweeper(node, notes);
-    this.#archiving = this.#openArchive(node, options, notes);
-    this.#notifier = new Notifier(node, notes);
+    this.growth = new Growth(node, options.split, this.#storageLimit, hints);
+    this.#sweeper = new Sweeper(node, hints);
+    this.#archiving = this.#openArchive(node, options, hints);
+    this.#notifier = new Notifier(node, hints);
     this.#briefWake = new BriefWake(raft, host, options.heartbeatMs, () => this.armAlarm());
     this.counters = new NodeCounters(() => host.now());
     // A node that starts asleep knows its leader already.
@@ -159,7 +159,7 @@ export class Member {
       splitter: this.splitter,
       growth: this.growth,
       logs: this.#logs,
-      quotas: new Quotas(node, this.#logs, limiter, notes),
+      quotas: new Quotas(node, this.#logs, limiter, hints),
       detector: new FailureDetector({ ...node, counters: this.counters, write }, options.pingMs),
       recent: new RecentRequests(),
       writesForReads: options.writesForReads,
@@ -306,12 +306,12 @@ export class Member {
     });
   }
 
-  #openArchive(node: NodeParts, { archive }: NodeOptions, notes: Notes): [Archiver, Reclaimer] | [] {
+  #openArchive(node: NodeParts, { archive }: NodeOptions, hints: Hints): [Archiver, Reclaimer] | [] {
     const { archive: store } = this.#host;
     if (store === null) return [];
     const propose = (entry: LogEntry): boolean => this.#proposeOwn(entry);
     const parts = { ...node, store, propose };
-    return [new Archiver(parts, archive, notes), new Reclaimer(parts, archive, notes)];
+    return [new Archiver(parts, archive, hints), new Reclaimer(parts, archive, hints)];
   }
 
   /** Does the chores: at each alarm, and at a leader once more before its shard sleeps. */
@@ -468,7 +468,7 @@ export class Member {
         this.#storage.append(persist.append);
         this.#wrote ??= "behind";
       } else {
-        this.#storage.write(this.#withNotes(persist));
+        this.#storage.write(this.#withHints(persist));
         this.#wrote = "before";
       }
       this.#log.written(persist);
@@ -480,8 +480,8 @@ export class Member {
     this.#outbox.add(afterPersist, reply);
   }
 
-  /** Adds the notes to the write of a leader that falls asleep, because the leader may lose its memory before it wakes. */
-  #withNotes(persist: Persist): Write {
+  /** Adds the hints to the write of a leader that falls asleep, because the leader may lose its memory before it wakes. */
+  #withHints(persist: Persist): Write {
     const { role, sleepState } = this.raft.state;
     if (role.name !== "leader" || sleepState === null || persist.sleep === null) return persist;
     const parts = [
@@ -492,7 +492,7 @@ export class Member {
       this.#notifier,
       this.growth,
     ];
-    return { ...persist, notes: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
+    return { ...persist, hints: JSON.stringify(Object.assign({}, ...parts.map((part) => part.sleep()))) };
   }
 
   /**

@@ -179,7 +179,7 @@ describe("an object that is lost in the middle of a change", () => {
   });
 });
 
-describe("a subscription that was noted as checked", () => {
+describe("a subscription that was saved as checked", () => {
   const many = Array.from({ length: 1_000 }, (_, at) => `other/${at}`);
   const link = () => stage.operate({ kind: "link", id: "sub", paths: ["manual/a"] });
   const untilWoken = () => stage.until(async () => expect(await wakeOf()).not.toBeNull());
@@ -275,9 +275,9 @@ describe("a subscription that was noted as checked", () => {
     await untilWoken();
   });
 
-  it("leaves the note once, however many appends wake it", async () => {
+  it("leaves the hint once, however many appends wake it", async () => {
     await settled(pull);
-    const set = vi.spyOn(stage.notes, "set");
+    const set = vi.spyOn(stage.storage, "set");
     for (let seq = 1; seq <= 3; seq += 1) {
       await stage.append("events/a");
       await untilDelivered();

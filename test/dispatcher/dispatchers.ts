@@ -17,7 +17,7 @@ export class FakeDispatchers {
   readonly operations: unknown[] = [];
   /** No request reaches them. */
   isDown = false;
-  /** What each of them has noted of its delays. */
+  /** What each of them has saved of its delays. */
   delays: string | null = null;
   /** The next request to this path hangs until `until` has resolved. */
   hold: { readonly path: string; readonly until: () => Promise<void> } | null = null;
@@ -60,13 +60,13 @@ export class FakeDispatchers {
   }
 
   #world(): RegistryParts {
-    const notes = new Map<string, string>();
+    const storage = new Map<string, string>();
     return {
       now: () => Date.now() + this.aheadMs,
       random: () => 0.5,
       arm: () => {},
-      note: (name, text) => void notes.set(name, text),
-      noted: (name) => (name === "delays" ? this.delays : (notes.get(name) ?? null)),
+      save: (name, text) => void storage.set(name, text),
+      saved: (name) => (name === "delays" ? this.delays : (storage.get(name) ?? null)),
     };
   }
 

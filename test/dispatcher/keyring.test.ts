@@ -4,12 +4,12 @@ import { KEY_LIFETIME_MS, KEY_OVERLAP_MS, Keyring } from "../../src/dispatcher/k
 
 const minute = 60_000;
 
-let notes: Map<string, string>;
+let storage: Map<string, string>;
 let now: number;
 let keyring: Keyring;
 
 function begin(): void {
-  notes = new Map();
+  storage = new Map();
   now = 1_000_000;
   keyring = another();
 }
@@ -20,8 +20,8 @@ beforeEach(begin);
 const another = () =>
   new Keyring({
     now: () => now,
-    note: (name, text) => void notes.set(name, text),
-    noted: (name) => notes.get(name) ?? null,
+    save: (name, text) => void storage.set(name, text),
+    saved: (name) => storage.get(name) ?? null,
   });
 
 const kid = async (ring = keyring) => (await ring.signing()).kid;
@@ -31,7 +31,7 @@ describe("the keys of webhooks", () => {
   it("do not exist before one is needed, and reading makes none", async () => {
     expect(await keyring.ofCallers()).toEqual({ published: [], secret: null });
     await keyring.revoke();
-    expect(notes.size).toBe(0);
+    expect(storage.size).toBe(0);
   });
 
   it("are the same for all that need one at once, and for all later", async () => {

@@ -67,7 +67,7 @@ describe("a wake event", () => {
     expect(await stage.records(WAKE)).toHaveLength(1);
   });
 
-  it("is noted for the metrics while no worker claims it, also if the object is lost", async () => {
+  it("is saved for the metrics while no worker claims it, also if the object is lost", async () => {
     const waiting = async () => {
       const answer = await stage.subscriptions.serve(
         new Request(`https://dispatcher${dispatcherPaths.delays}`),

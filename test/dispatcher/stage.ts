@@ -21,7 +21,7 @@ export class Stage<B extends Backing = MemoryBacking> {
   /** The quota of a tenant in the next instance of the object. */
   quota = 0.25;
   alarmAt: number | null = null;
-  readonly notes = new Map<string, string>();
+  readonly storage = new Map<string, string>();
   readonly #instances: object[] = [];
   subscriptions: Subscriptions;
 
@@ -49,11 +49,11 @@ export class Stage<B extends Backing = MemoryBacking> {
       {
         now: () => this.now,
         random: () => 0.5,
-        note: (name, text) => {
+        save: (name, text) => {
           // A dead instance of the object writes nothing.
-          if (this.#instances.includes(instance)) this.notes.set(name, text);
+          if (this.#instances.includes(instance)) this.storage.set(name, text);
         },
-        noted: (name) => this.notes.get(name) ?? null,
+        saved: (name) => this.storage.get(name) ?? null,
         arm: (at) => {
           // A dead instance of the object sets no alarm.
           if (this.#instances.includes(instance))
@@ -66,7 +66,7 @@ export class Stage<B extends Backing = MemoryBacking> {
 
   /** `SubscriptionDelays` as JSON. */
   get delays(): string {
-    return this.notes.get("delays") ?? "";
+    return this.storage.get("delays") ?? "";
   }
 
   /** The alarm rings, at its time or, if that has passed, now. */

@@ -258,7 +258,7 @@ describe("a delivery that fails", () => {
     expect(await statusOf()).toBeNull();
   });
 
-  it("is noted for the metrics since its first attempt, until the webhook works", async () => {
+  it("is saved for the metrics since its first attempt, until the webhook works", async () => {
     receiver.reactions.push({ status: 503 }, { status: 503 }, done);
     await stage.append("events/a");
     const since = stage.now;

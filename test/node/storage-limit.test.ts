@@ -70,7 +70,7 @@ describe("while the storage of a follower is full, the leader", () => {
   });
 
   it.each<[string, Command]>([
-    ["the note of a backup", createCommand(BACKUPS_LOG)],
+    ["the record of a backup", createCommand(BACKUPS_LOG)],
     [
       "the limits of a tenant",
       { kind: "document", name: TENANTS_LOG, key: "a", value: new Uint8Array(1), expectedVersion: null },

@@ -10,7 +10,7 @@ import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
 import type { NodeParts, ObjectStore } from "../host.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import { Looks, type Notes } from "../tasks/notes.ts";
+import { type Hints, Looks } from "../tasks/hints.ts";
 
 /** By how many parts a segment may exceed `segmentBytes`. Entries are larger than their records. */
 const sparePartsMax = 8;
@@ -54,15 +54,15 @@ export class Archiver {
   /** The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment again. */
   #lastEntry = toIndex(0);
 
-  constructor(parts: ArchiveParts, options: ArchiveOptions, notes: Notes) {
+  constructor(parts: ArchiveParts, options: ArchiveOptions, hints: Hints) {
     this.#parts = parts;
     this.#options = options;
-    this.#looks = new Looks(parts.storage, notes.archiverLookedTo);
-    this.#after = notes.archiver ?? null;
+    this.#looks = new Looks(parts.storage, hints.archiverLookedTo);
+    this.#after = hints.archiver ?? null;
   }
 
-  /** The notes of a leader that falls asleep. Without them, each instance would check the same first logs. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. Without them, each instance would check the same first logs. */
+  sleep(): Hints {
     return { archiver: this.#after, archiverLookedTo: this.#looks.sleep() };
   }
 

@@ -4,7 +4,7 @@ import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
-import type { Notes } from "../tasks/notes.ts";
+import type { Hints } from "../tasks/hints.ts";
 import type { ArchiveParts } from "./archiver.ts";
 
 /**
@@ -32,15 +32,15 @@ export class Reclaimer {
   /** Where the next patrol begins. Null: at a random location, because this instance may die before the end. */
   #patrol: string | null = null;
 
-  constructor(parts: ArchiveParts, options: Pick<ArchiveOptions, "retryMs" | "patrolMs">, notes: Notes) {
-    this.#seen = notes.reclaimer ?? null;
+  constructor(parts: ArchiveParts, options: Pick<ArchiveOptions, "retryMs" | "patrolMs">, hints: Hints) {
+    this.#seen = hints.reclaimer ?? null;
     this.#parts = parts;
     this.#options = options;
     this.#patrolAt = parts.now() + parts.host.random() * options.patrolMs;
   }
 
-  /** The notes of a leader that falls asleep. If a member is absent, a deletion is noticed only when that member is back. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. If a member is absent, a deletion is noticed only when that member is back. */
+  sleep(): Hints {
     return { reclaimer: this.#seen };
   }
 

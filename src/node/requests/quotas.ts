@@ -28,7 +28,7 @@ import type { NodeParts } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
 import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import type { Count, Notes } from "../tasks/notes.ts";
+import type { Count, Hints } from "../tasks/hints.ts";
 import { payloadBytes } from "./load.ts";
 
 /** The most names that one step counts. Meanwhile the node does nothing else. */
@@ -41,7 +41,7 @@ const forkRows = 5;
 const rememberedMax = 10_000;
 
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
-const notedMax = 500;
+const hintedMax = 500;
 
 /** The system logs whose documents count for tenants, each with what stands before the tenant's name in a key. */
 const keyPrefixes = new Map([
@@ -69,20 +69,20 @@ export class Quotas {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor({ raft, storage, splits }: NodeParts, view: LogView, limiter: RateLimiter, notes: Notes) {
+  constructor({ raft, storage, splits }: NodeParts, view: LogView, limiter: RateLimiter, hints: Hints) {
     this.#splits = splits;
     this.#view = view;
     this.#raft = raft;
     this.#storage = storage;
     this.#limiter = limiter;
     this.#term = raft.state.currentTerm;
-    this.#counts = new Map(notes.counts);
+    this.#counts = new Map(hints.counts);
   }
 
-  /** The notes of a leader that falls asleep. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. */
+  sleep(): Hints {
     this.#review();
-    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, notedMax) };
+    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, hintedMax) };
   }
 
   /**

@@ -5,7 +5,7 @@ import type { SplitOptions } from "../../protocol/platform/node-options.ts";
 import type { Overload } from "../../protocol/transport/status.ts";
 import type { NodeParts } from "../host.ts";
 import type { LogHead } from "../storage/contract.ts";
-import type { Notes } from "../tasks/notes.ts";
+import type { Hints } from "../tasks/hints.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 
 /** The load must be over its threshold in this many windows in a row. */
@@ -46,16 +46,16 @@ export class Growth {
   #unevenBytes: number;
   #weighing: { readonly halves: Halves; after: string | null } | null = null;
 
-  constructor(parts: NodeParts, options: SplitOptions, limit: StorageLimit, notes: Notes) {
+  constructor(parts: NodeParts, options: SplitOptions, limit: StorageLimit, hints: Hints) {
     this.#parts = parts;
     this.#options = options;
     this.#limit = limit;
     this.#windowAt = parts.now();
-    [this.#largeSince, this.#unevenBytes] = notes.large ?? [null, 0];
+    [this.#largeSince, this.#unevenBytes] = hints.large ?? [null, 0];
   }
 
-  /** The notes of a leader that falls asleep. Without them, each instance would weigh all logs again. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. Without them, each instance would weigh all logs again. */
+  sleep(): Hints {
     return this.#largeSince === null ? {} : { large: [this.#largeSince, this.#unevenBytes] };
   }
 

@@ -99,8 +99,8 @@ export interface Boot {
   readonly hardState: HardState;
   /** Null for a node that is awake. */
   readonly sleepState: SleepState | null;
-  /** The notes that were written with the sleep state. */
-  readonly notes?: string;
+  /** The hints that were written with the sleep state. */
+  readonly hints?: string;
   /** What the node has found wrong with its storage. It must take no part, and the other fields may be wrong too. */
   readonly damage?: string;
   readonly lastIndex: Index;
@@ -108,9 +108,9 @@ export interface Boot {
   readonly snapshot: SnapshotMetadata;
 }
 
-/** The writes that consensus asks for, and the notes that the node keeps with a sleep state. */
+/** The writes that consensus asks for, and the hints that the node keeps with a sleep state. */
 export interface Write extends Persist {
-  readonly notes?: string;
+  readonly hints?: string;
 }
 
 /** Batches of one log. Only their records at or after `from` count towards `recordsMax`. */

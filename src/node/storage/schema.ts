@@ -27,7 +27,7 @@ const node = `
     sleep_index INTEGER,
     sleep_round INTEGER,
     sleep_absent TEXT,
-    sleep_notes TEXT,
+    sleep_hints TEXT,
     step_sum INTEGER NOT NULL DEFAULT 0,
     is_removed INTEGER NOT NULL DEFAULT 0,
     checksum INTEGER NOT NULL DEFAULT 0,

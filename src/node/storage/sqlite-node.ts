@@ -26,7 +26,7 @@ interface NodeColumns {
   readonly sleep_leader: NodeId | null;
   readonly sleep_index: Index | null;
   readonly sleep_round: number | null;
-  readonly sleep_notes: string | null;
+  readonly sleep_hints: string | null;
   readonly sleep_absent: string | null;
   readonly snapshot_index: Index;
   readonly snapshot_term: number;
@@ -75,7 +75,7 @@ export function updateHardState(sql: Sql, { currentTerm, votedFor, isRemoved }: 
   updateNode(sql, { current_term: currentTerm, voted_for: votedFor, ...(isRemoved && { is_removed: 1 }) });
 }
 
-export function updateSleep(sql: Sql, sleep: SleepState | "awake", notes: string | null): void {
+export function updateSleep(sql: Sql, sleep: SleepState | "awake", hints: string | null): void {
   const state: Partial<SleepState> = sleep === "awake" ? {} : sleep;
   updateNode(sql, {
     sleep_term: state.term ?? null,
@@ -83,7 +83,7 @@ export function updateSleep(sql: Sql, sleep: SleepState | "awake", notes: string
     sleep_index: state.index ?? null,
     sleep_round: state.round ?? null,
     sleep_absent: state.absent?.join() ?? null,
-    sleep_notes: notes,
+    sleep_hints: hints,
   });
 }
 
@@ -94,14 +94,14 @@ export function updateSnapshot(sql: Sql, { index, term, readableIndex }: Snapsho
 /** As `Storage.load`, for a node that has a schema. */
 export function readBoot(sql: Sql): Boot {
   const row = readUnchecked(sql);
-  const { phase, current_term: currentTerm, voted_for: votedFor, sleep_notes: notes } = row;
+  const { phase, current_term: currentTerm, voted_for: votedFor, sleep_hints: hints } = row;
   const identity = parseJson<Identity>(row.identity, "the identity");
   const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
   const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
   const { lastIndex, lastTerm } = readEnd(sql, snapshot);
   const sleepState = sleepStateInForce(row, lastIndex);
-  const noted = sleepState !== null && notes !== null && { notes };
-  const boot = { identity, phase, hardState, sleepState, snapshot, ...noted, lastIndex, lastTerm };
+  const hinted = sleepState !== null && hints !== null && { hints };
+  const boot = { identity, phase, hardState, sleepState, snapshot, ...hinted, lastIndex, lastTerm };
   if (row.damage !== null) return { ...boot, damage: row.damage };
   checked(row);
   checkEnd(sql, boot);

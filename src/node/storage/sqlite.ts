@@ -93,7 +93,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
     const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.sql));
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.sql, hardState);
-    if (sleep !== null && !voidsSleepState(persist)) updateSleep(this.sql, sleep, persist.notes ?? null);
+    if (sleep !== null && !voidsSleepState(persist)) updateSleep(this.sql, sleep, persist.hints ?? null);
     if (truncateFrom !== null) this.#truncate(truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.sql, snapshot.metadata);

@@ -2,7 +2,7 @@ import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { Host, NodeParts } from "../host.ts";
-import type { Notes } from "./notes.ts";
+import type { Hints } from "./hints.ts";
 
 /** Delay before another try, if the dispatcher could not be told, ms. */
 const againMs = 1_000;
@@ -46,19 +46,19 @@ export class Notifier {
   #againAt: number | null = null;
 
   /** The dispatcher's answer, or its absence, causes a cycle and so a `review`. */
-  constructor({ raft, host, splits, enter }: NodeParts, notes: Notes) {
+  constructor({ raft, host, splits, enter }: NodeParts, hints: Hints) {
     this.#raft = raft;
     this.#host = host;
     this.#answered = () => enter(() => {});
     this.#isFirstShard = splits.slotsAt(raft.state.lastIndex).from === 0;
-    if (notes.isHeard !== true) return;
+    if (hints.isHeard !== true) return;
     const { currentTerm, commitIndex } = raft.state;
     this.#begin(currentTerm, commitIndex);
     this.#done(commitIndex);
   }
 
-  /** The notes of a leader that falls asleep. Without them, each instance would make the dispatcher look at all logs. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. Without them, each instance would make the dispatcher look at all logs. */
+  sleep(): Hints {
     return { isHeard: this.#heard === this.#raft.state.commitIndex };
   }
 

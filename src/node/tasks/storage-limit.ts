@@ -9,7 +9,7 @@ import type { NodeId } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
 import { ROW_BYTES } from "../storage/row.ts";
-import type { Notes } from "./notes.ts";
+import type { Hints } from "./hints.ts";
 
 /** The reserve's share of the storage. */
 const reserveShare = 0.25;
@@ -41,8 +41,8 @@ export class StorageLimit {
   /** Whether the last batch or new log was refused for lack of room. */
   #isFull = false;
 
-  constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, notes: Notes) {
-    this.#exhausted = new Set(notes.exhausted);
+  constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, hints: Hints) {
+    this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
     this.#reserveBytes = Math.min(bytesMax * reserveShare, reserveBytesMax);
     this.highWaterMark = bytesMax - this.#reserveBytes;
@@ -82,8 +82,8 @@ export class StorageLimit {
     else this.#exhausted.delete(peer);
   }
 
-  /** The notes of a leader that falls asleep. Its peers free the same rows as it did, but their last answers don't show that. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. Its peers free the same rows as it did, but their last answers don't show that. */
+  sleep(): Hints {
     if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
     this.#freedBytes = 0;
     return { exhausted: [...this.#exhausted] };

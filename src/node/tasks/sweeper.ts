@@ -5,7 +5,7 @@ import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeParts } from "../host.ts";
 import type { Storage } from "../storage/contract.ts";
-import { Looks, type Notes } from "./notes.ts";
+import { type Hints, Looks } from "./hints.ts";
 
 /** How often a leader checks logs, ms. */
 const intervalMs = 1_000;
@@ -24,15 +24,15 @@ export class Sweeper {
   /** The end of the log when this pass began. */
   #passEnd: Index;
 
-  constructor({ raft, storage }: NodeParts, notes: Notes) {
+  constructor({ raft, storage }: NodeParts, hints: Hints) {
     this.#raft = raft;
     this.#storage = storage;
-    this.#looks = new Looks(storage, notes.sweeperLookedTo);
-    [this.#lastIndex, this.#passEnd] = notes.sweeper ?? [toIndex(0), toIndex(0)];
+    this.#looks = new Looks(storage, hints.sweeperLookedTo);
+    [this.#lastIndex, this.#passEnd] = hints.sweeper ?? [toIndex(0), toIndex(0)];
   }
 
-  /** The notes of a leader that falls asleep. Without them, each instance would check the same first logs. */
-  sleep(): Notes {
+  /** The hints of a leader that falls asleep. Without them, each instance would check the same first logs. */
+  sleep(): Hints {
     return { sweeper: [this.#lastIndex, this.#passEnd], sweeperLookedTo: this.#looks.sleep() };
   }
 

@@ -89,7 +89,7 @@ export async function delaysIn(
   cluster: DeliveredCluster,
   timeoutMs: number,
 ): Promise<SubscriptionDelays | null> {
-  return noteOf<SubscriptionDelays>(dispatchers, cluster, dispatcherPaths.delays, timeoutMs);
+  return savedValue<SubscriptionDelays>(dispatchers, cluster, dispatcherPaths.delays, timeoutMs);
 }
 
 /** How many subscriptions each tenant has. Wakes no node. Null if the dispatcher can't be reached. */
@@ -98,11 +98,16 @@ export async function ownersIn(
   cluster: DeliveredCluster,
   timeoutMs: number,
 ): Promise<ReadonlyMap<string, number> | null> {
-  const owners = await noteOf<[string, number][]>(dispatchers, cluster, dispatcherPaths.owners, timeoutMs);
+  const owners = await savedValue<[string, number][]>(
+    dispatchers,
+    cluster,
+    dispatcherPaths.owners,
+    timeoutMs,
+  );
   return owners && new Map(owners);
 }
 
-async function noteOf<T>(
+async function savedValue<T>(
   dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
   path: string,

@@ -4,14 +4,14 @@ import type { FinalLogs, Follow, Seen } from "../history.ts";
 import type { FollowerForm, FollowerPlan } from "../world/plan.ts";
 import { PATIENCE_MS, type Scene } from "../world/scene.ts";
 import { until } from "../world/until.ts";
-import type { Connect, Notes } from "./form.ts";
+import type { Connect, Observer } from "./form.ts";
 import { followEvents, followPages } from "./native-http.ts";
 import { followSockets } from "./sockets.ts";
 import { followStreamEvents, followStreamPolls } from "./streams.ts";
 
 const retryMs = 20;
 
-const forms: Readonly<Record<FollowerForm, (plan: FollowerPlan, notes: Notes) => Connect>> = {
+const forms: Readonly<Record<FollowerForm, (plan: FollowerPlan, observer: Observer) => Connect>> = {
   socket: followSockets,
   session: followSockets,
   events: followEvents,
@@ -21,7 +21,7 @@ const forms: Readonly<Record<FollowerForm, (plan: FollowerPlan, notes: Notes) =>
 };
 
 /** Follows a log through all losses of its connections, and leaves some of them by itself. */
-export class Follower implements Notes {
+export class Follower implements Observer {
   readonly follow: Follow;
   readonly #scene: Scene;
   readonly #plan: FollowerPlan;

@@ -1,7 +1,7 @@
 import type { Seen } from "../history.ts";
 
 /** Receives what the connections of a form deliver. */
-export interface Notes {
+export interface Observer {
   /** The first record that will come. */
   begins(seq: number): void;
   see(record: Seen): void;

@@ -1,23 +1,23 @@
 import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
 import type { FollowerPlan } from "../world/plan.ts";
-import type { Connect, Notes } from "./form.ts";
+import type { Connect, Observer } from "./form.ts";
 import { locationHeaders, type NativeRecord, recordsUrl, seenOf } from "./native-queries.ts";
 import { textsOf } from "./texts-of.ts";
 
 /** Follows by server-sent events, and continues after the last id, like an `EventSource`. */
-export function followEvents(plan: FollowerPlan, notes: Notes): Connect {
+export function followEvents(plan: FollowerPlan, observer: Observer): Connect {
   let lastId: string | null = null;
-  notes.begins(0);
+  observer.begins(0);
   const take = ({ id, name, data }: SentEvent): void => {
     lastId = id ?? lastId;
-    if (name === "record") notes.see(seenOf(JSON.parse(data) as NativeRecord));
-    if (name === "closed") notes.ends();
+    if (name === "record") observer.see(seenOf(JSON.parse(data) as NativeRecord));
+    if (name === "closed") observer.ends();
   };
   return async (url, signal) => {
     const last = lastId === null ? {} : { "Last-Event-ID": lastId };
     const headers = { Accept: "text/event-stream", ...locationHeaders(plan), ...last };
     const response = await fetch(recordsUrl(plan, url, { from: "earliest" }), { headers, signal });
-    if (response.status === 204) return notes.ends();
+    if (response.status === 204) return observer.ends();
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
     for await (const event of sentEvents(textsOf(response))) {
       if (signal.aborted) return;
@@ -37,9 +37,9 @@ interface Page {
 const waitMs = 5_000;
 
 /** Follows page by page, and waits for the next one. A connection carries many pages. */
-export function followPages(plan: FollowerPlan, notes: Notes): Connect {
+export function followPages(plan: FollowerPlan, observer: Observer): Connect {
   let next = 0;
-  notes.begins(0);
+  observer.begins(0);
   return async (url, signal) => {
     const headers = { Accept: "application/json", ...locationHeaders(plan) };
     while (!signal.aborted) {
@@ -48,8 +48,8 @@ export function followPages(plan: FollowerPlan, notes: Notes): Connect {
       if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
       const page = (await response.json()) as Page;
       next = page.next;
-      for (const record of page.records) notes.see(seenOf(record));
-      if (page.closed && page.complete) return notes.ends();
+      for (const record of page.records) observer.see(seenOf(record));
+      if (page.closed && page.complete) return observer.ends();
     }
   };
 }

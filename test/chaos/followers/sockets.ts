@@ -1,7 +1,7 @@
 import type { Said } from "../../sockets/conversation.ts";
 import { sessionPath, Wire } from "../clients/wire.ts";
 import type { FollowerPlan } from "../world/plan.ts";
-import type { Connect, Notes } from "./form.ts";
+import type { Connect, Observer } from "./form.ts";
 import { locationHeaders, recordsUrl, seenOf } from "./native-queries.ts";
 
 /** The number of a session's tail. A socket's only tail has the number 0. */
@@ -36,7 +36,7 @@ function sessionOf(plan: FollowerPlan): Asking {
 const pathOf = ({ pathname, search }: URL): string => pathname + search;
 
 /** Follows over WebSockets. Gives credit back in portions, and continues from `next`. */
-export function followSockets(plan: FollowerPlan, notes: Notes): Connect {
+export function followSockets(plan: FollowerPlan, observer: Observer): Connect {
   const asking = plan.form === "session" ? sessionOf(plan) : socketOf(plan);
   let next: number | null = null;
   return async (url, signal) => {
@@ -49,7 +49,7 @@ export function followSockets(plan: FollowerPlan, notes: Notes): Connect {
       if (isFirst) wire.say(asking.ask(from));
       isFirst = false;
       if (said.tail !== asking.tail) continue;
-      next = take(said, next, notes, credit);
+      next = take(said, next, observer, credit);
       if (["error", "unreadable", "moved"].includes(said.kind)) break;
     }
     wire.close();
@@ -57,20 +57,20 @@ export function followSockets(plan: FollowerPlan, notes: Notes): Connect {
 }
 
 /** Returns the next record to read. */
-function take(said: Said, before: number | null, notes: Notes, credit: Credit): number | null {
+function take(said: Said, before: number | null, observer: Observer, credit: Credit): number | null {
   switch (said.kind) {
     case "tailing":
       credit.begins(said.credit);
-      if (before === null) notes.begins(said.next);
-      else if (before !== said.next) notes.fault(`asked for ${before}, and was to get ${said.next}`);
+      if (before === null) observer.begins(said.next);
+      else if (before !== said.next) observer.fault(`asked for ${before}, and was to get ${said.next}`);
       return said.next;
     case "records":
-      if (credit.left <= 0) notes.fault(`got records with a credit of ${credit.left}`);
-      for (const record of said.records) notes.see(seenOf(record));
+      if (credit.left <= 0) observer.fault(`got records with a credit of ${credit.left}`);
+      for (const record of said.records) observer.see(seenOf(record));
       credit.take(said.bytes);
       return said.next;
     case "closed":
-      notes.ends();
+      observer.ends();
       return before;
     default:
       return before;

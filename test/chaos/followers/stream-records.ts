@@ -1,18 +1,18 @@
 import type { LogKind } from "../world/plan.ts";
-import type { Notes } from "./form.ts";
+import type { Observer } from "./form.ts";
 
 /**
  * The records in answers of Durable Streams: JSON arrays, or continuous texts and bytes in which each record is a line.
  */
 export class StreamRecords {
   readonly #kind: LogKind;
-  readonly #notes: Notes;
+  readonly #observer: Observer;
   readonly #decoder = new TextDecoder();
   #rest = "";
 
-  constructor(kind: LogKind, notes: Notes) {
+  constructor(kind: LogKind, observer: Observer) {
     this.#kind = kind;
-    this.#notes = notes;
+    this.#observer = observer;
   }
 
   /** The data of an event. */
@@ -24,12 +24,12 @@ export class StreamRecords {
 
   takeBody(body: string): void {
     if (this.#kind !== "json") this.#takeText(body);
-    else for (const text of JSON.parse(body) as readonly string[]) this.#notes.see({ seq: null, text });
+    else for (const text of JSON.parse(body) as readonly string[]) this.#observer.see({ seq: null, text });
   }
 
   #takeText(text: string): void {
     const lines = (this.#rest + text).split("\n");
     this.#rest = lines.pop() ?? "";
-    for (const line of lines) this.#notes.see({ seq: null, text: `${line}\n` });
+    for (const line of lines) this.#observer.see({ seq: null, text: `${line}\n` });
   }
 }

@@ -1,6 +1,6 @@
 import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
 import type { FollowerPlan } from "../world/plan.ts";
-import type { Connect, Notes } from "./form.ts";
+import type { Connect, Observer } from "./form.ts";
 import { locationHeaders } from "./native-queries.ts";
 import { StreamRecords } from "./stream-records.ts";
 import { textsOf } from "./texts-of.ts";
@@ -27,10 +27,10 @@ function streamUrl(plan: FollowerPlan, url: string, live: string, { offset, curs
 /**
  * Follows a stream by server-sent events (Durable Streams §5.8). Data without a following control event does not count.
  */
-export function followStreamEvents(plan: FollowerPlan, notes: Notes): Connect {
+export function followStreamEvents(plan: FollowerPlan, observer: Observer): Connect {
   const at: Position = { offset: "-1", cursor: null };
-  const records = new StreamRecords(plan.log.kind, notes);
-  notes.begins(0);
+  const records = new StreamRecords(plan.log.kind, observer);
+  observer.begins(0);
   return async (url, signal) => {
     const headers = locationHeaders(plan);
     const response = await fetch(streamUrl(plan, url, "sse", at), { headers, signal });
@@ -45,16 +45,16 @@ export function followStreamEvents(plan: FollowerPlan, notes: Notes): Connect {
       at.cursor = control.streamCursor ?? at.cursor;
       for (const { data } of untold) records.takeEvent(data);
       untold = [];
-      if (control.streamClosed === true) return notes.ends();
+      if (control.streamClosed === true) return observer.ends();
     }
   };
 }
 
 /** Follows a stream by long polls (Durable Streams §5.7). */
-export function followStreamPolls(plan: FollowerPlan, notes: Notes): Connect {
+export function followStreamPolls(plan: FollowerPlan, observer: Observer): Connect {
   const at: Position = { offset: "-1", cursor: null };
-  const records = new StreamRecords(plan.log.kind, notes);
-  notes.begins(0);
+  const records = new StreamRecords(plan.log.kind, observer);
+  observer.begins(0);
   return async (url, signal) => {
     while (!signal.aborted) {
       const headers = locationHeaders(plan);
@@ -64,7 +64,7 @@ export function followStreamPolls(plan: FollowerPlan, notes: Notes): Connect {
       at.offset = response.headers.get("Stream-Next-Offset") ?? at.offset;
       at.cursor = response.headers.get("Stream-Cursor") ?? at.cursor;
       if (text !== "") records.takeBody(text);
-      if (response.headers.get("Stream-Closed") === "true") return notes.ends();
+      if (response.headers.get("Stream-Closed") === "true") return observer.ends();
     }
   };
 }

@@ -19,7 +19,7 @@ export interface Hold {
   readonly token: string;
 }
 
-/** One subscription, for its workers, and their notes. */
+/** One subscription, for its workers, and their observations. */
 export class Subscription {
   readonly plan: SubscriptionPlan;
   readonly history: SubscriptionHistory;

@@ -30,7 +30,7 @@ export const WORK_PATIENCE_MS = 240_000;
 /** How long followers may take to come to the end, once the faults are over, ms. */
 export const FOLLOWER_PATIENCE_MS = 30_000;
 
-/** The run of one seed: its cluster, its clients' lines, and their notes. */
+/** The run of one seed: its cluster, its clients' lines, and their observations. */
 export class Scene {
   readonly plan: Plan;
   readonly cluster: ChaosCluster;

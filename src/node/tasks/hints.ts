@@ -12,10 +12,10 @@ export interface Count extends Record<keyof Usage, number> {
 }
 
 /**
- * What a leader knows as it falls asleep, and could only learn again by reading many rows. The notes are stored with its sleep
- * state, so they cost no write, and they are valid exactly as long as that state is. Every note is optional.
+ * What a leader knows as it falls asleep, and could only learn again by reading many rows. The hints are stored with its sleep
+ * state, so they cost no write, and they are valid exactly as long as that state is. Every hint is optional.
  */
-export interface Notes {
+export interface Hints {
   /** The last entry that the sweeper has checked, and the end of its pass. */
   readonly sweeper?: readonly [Index, Index];
   /** The last name that the archiver has looked at. */
@@ -65,7 +65,7 @@ export class Looks {
     this.#hasSlept = lookedTo !== null;
   }
 
-  /** The note of a leader that falls asleep. */
+  /** The hint of a leader that falls asleep. */
   sleep(): Index | null {
     this.#hasSlept = true;
     return this.#lookedTo;
