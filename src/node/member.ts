@@ -14,7 +14,7 @@ import type { Answer, Request } from "../protocol/transport/requests.ts";
 import type { LoadStatus, MemberMeasures } from "../protocol/transport/status.ts";
 import { Clock } from "../protocol/transport/time.ts";
 import { Archiver } from "./archive/archiver.ts";
-import { PartCache } from "./archive/part-cache.ts";
+import { BlockCache } from "./archive/block-cache.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import { BriefWake } from "./brief-wake.ts";
 import { FailureDetector } from "./failure-detector.ts";
@@ -131,7 +131,7 @@ export class Member {
     const write = (): void => this.#take(null);
     this.#replacer = new Replacer({ ...node, identity: boot.identity, write });
     const limiter = this.#openLimiter(options);
-    this.replica = new Replica(node, new PartCache(host.archive, limiter), limiter);
+    this.replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
     const hints: Hints = JSON.parse(boot.hints ?? "{}");
     this.#storageLimit = new StorageLimit(raft, storage, host.ballast, options.storageBytesMax, hints);
     this.#compaction = new Compaction(node, options);

@@ -27,7 +27,7 @@ import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
 import type { MemberRequest } from "./requests/context.ts";
-import { salvagePart, salvageRows } from "./salvage.ts";
+import { salvageBlock, salvageRows } from "./salvage.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 
@@ -166,7 +166,7 @@ export class Node {
     const known = request.kind === "query" && request.query.kind === "pull" ? this.configuration : null;
     const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
     if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
-    else if (request.kind === "salvage-part") salvagePart(this.#host, request, answer);
+    else if (request.kind === "salvage-block") salvageBlock(this.#host, request, answer);
     else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
     else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);

@@ -1,8 +1,8 @@
-import { decodePart, isIntactPart } from "../core/log/entry-codec.ts";
+import { decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
 import { NEVER, splitsIn } from "../core/log/splits.ts";
 import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
 import type { Answer, Failure } from "../protocol/transport/requests.ts";
-import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../protocol/transport/salvage.ts";
+import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../protocol/transport/salvage.ts";
 import type { Host } from "./host.ts";
 import { type Storage, StorageError } from "./storage/contract.ts";
 
@@ -57,17 +57,17 @@ function splitsOf(storage: Storage): Salvaged["splits"] {
   }
 }
 
-/** Answers with the batches of one part of a segment. It needs no row, because any row may be damaged. */
-export function salvagePart(
+/** Answers with the batches of one block of a segment. It needs no row, because any row may be damaged. */
+export function salvageBlock(
   { archive }: Host,
-  { name, offset, part }: SalvagePartRequest,
+  { name, offset, block }: SalvageBlockRequest,
   answer: (answer: Answer) => void,
 ): void {
-  const give = (entries: readonly Entry[] | null): void => answer({ kind: "salvaged-part", entries });
+  const give = (entries: readonly Entry[] | null): void => answer({ kind: "salvaged-block", entries });
   const putOff = (): void => answer(failure("archive-unavailable"));
   if (archive === null) putOff();
-  archive?.get(name, offset, part.length, (bytes) => {
-    if (bytes !== null) give(isIntactPart(bytes, part) ? decodePart(bytes) : null);
+  archive?.get(name, offset, block.length, (bytes) => {
+    if (bytes !== null) give(isIntactBlock(bytes, block) ? decodeBlock(bytes) : null);
     // Only a listing tells an object that is gone from an archive that is down.
     else
       archive.list(name.slice(0, -1), (names) => (names?.includes(name) === false ? give(null) : putOff()));

@@ -8,16 +8,16 @@ import { Leader, options, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo } from "./storage/fixture.ts";
 
-const partBytes = 200_000;
+const blockBytes = 200_000;
 
-/** A node whose log "a" begins with a small record, in a large part of a segment. */
+/** A node whose log "a" begins with a small record, in a large block of a segment. */
 function archived() {
   const bucket = new MemoryBucket();
   const times = { lookMs: 0, retryMs: 500, patrolMs: 1_000_000 };
-  const sizes = { segmentBytes: 2 * partBytes, partBytes: 2 * partBytes };
+  const sizes = { segmentBytes: 2 * blockBytes, blockBytes: 2 * blockBytes };
   const archive = { rule: { afterBytes: 1, afterAgeMs: null }, ...sizes, ...times };
   const node = new Leader([1], bucket, { ...options, requestsMax: 100, readersMax: 100, archive });
-  const batches = [1, partBytes, partBytes].map((bytes) => appendTo("a", { bytes }));
+  const batches = [1, blockBytes, blockBytes].map((bytes) => appendTo("a", { bytes }));
   for (const command of [createCommand("a"), ...batches]) node.run({ kind: "command", command });
   for (let round = 0; round < 10; round += 1) {
     node.ring(500);
@@ -36,7 +36,7 @@ function archived() {
   return { node, bucket, tails, read, log: incarnation.id, gets: vi.spyOn(bucket, "get") };
 }
 
-it("ten thousand tails that wait for the same part of the archive all get it", () => {
+it("ten thousand tails that wait for the same block of the archive all get it", () => {
   const { node, bucket, tails, log } = archived();
   const listeners = Array.from({ length: 10_000 }, () => new Listener(log, { credit: 1 }));
   for (const listener of listeners) tails.join(listener);
@@ -76,16 +76,16 @@ it("nothing is fetched from the archive for a read whose time is over", () => {
   expect(gets).toHaveBeenCalledTimes(4);
 });
 
-it("a tenant pays for the whole part that is fetched for one small record", () => {
+it("a tenant pays for the whole block that is fetched for one small record", () => {
   const { node, bucket, read } = archived();
   const answers = read("a");
   bucket.settle();
   expect(answers).toMatchObject([{ result: { next: 1 } }]);
   const used = node.node.measures?.tenants.find(({ tenant }) => tenant === "a");
-  expect(used?.workMs).toBeGreaterThan(2 * costMs.request + partBytes * costMs.byteSent);
+  expect(used?.workMs).toBeGreaterThan(2 * costMs.request + blockBytes * costMs.byteSent);
 });
 
-it("a reader that has paid for a part gets it at once, before other parts can take its place", () => {
+it("a reader that has paid for a block gets it at once, before other blocks can take its place", () => {
   const { node, bucket, tails, log, read } = archived();
   const listener = Object.assign(new Listener(log), { tenant: "a" });
   tails.join(listener);

@@ -15,7 +15,7 @@ import { Trio } from "./trio.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
-  ...{ segmentBytes: 100, partBytes: 60, lookMs: 0, retryMs: 500, patrolMs: 5_000 },
+  ...{ segmentBytes: 100, blockBytes: 60, lookMs: 0, retryMs: 500, patrolMs: 5_000 },
 };
 
 /** A cluster of one node with an archive. */
@@ -114,7 +114,7 @@ describe("old records", () => {
     );
     const cluster = new Archived([createCommand("a"), ...appends]).rest();
     const segments = cluster.view.segments(cluster.page("a").log, 0, 100);
-    const sizes = segments.map(({ parts }) => parts.reduce((sum, { length }) => sum + length, 0));
+    const sizes = segments.map(({ blocks }) => blocks.reduce((sum, { length }) => sum + length, 0));
     expect(sizes.length).toBeGreaterThan(0);
     expect(Math.max(...sizes)).toBeLessThan(1_000);
     expect(cluster.page("a")).toMatchObject({ from: 0, next: 60 });

@@ -42,7 +42,7 @@ beforeEach(async () => {
   vi.spyOn(FakeHost.prototype, "now").mockImplementation(function (this: FakeHost) {
     return now.call(this) + aheadMs;
   });
-  const archive = { ...options.archive, segmentBytes: 600, partBytes: 600 };
+  const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600 };
   nodes = new FleetNodes({ archive }, new MemoryBucket());
   await nodes.isolate().sendJson("PUT", path, { archive: { after_bytes: 1 } });
   for (const seq of [0, 1, 2]) await send(seq);

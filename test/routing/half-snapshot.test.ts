@@ -18,7 +18,7 @@ const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).js
 /** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  const archive = { ...options.archive, segmentBytes: 1_500, partBytes: 1_500, patrolMs: 3_000 };
+  const archive = { ...options.archive, segmentBytes: 1_500, blockBytes: 1_500, patrolMs: 3_000 };
   const small = { sleepAfterMs: 0, appendBytesMax: 2_000, inflightMax: 1, archive };
   nodes = new FleetNodes(small, new MemoryBucket());
   api = nodes.isolate();
@@ -95,7 +95,7 @@ test("such a leader keeps the log's segments while a new member has only that sn
   };
   await api.sendJson("POST", members, { add: [added] });
   fleet.pass(20_000);
-  // The nodes must forget the parts that they have read.
+  // The nodes must forget the blocks that they have read.
   for (const id of [1, 2, 3, 4]) fleet.restart(`main/${id}`);
   expect([backAt !== null, await countRecords()]).toEqual([true, 20]);
 });

@@ -109,8 +109,8 @@ export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(sl
  * The name of a segment's object. It changes with the records, the term and the contents. So two leaders never write the same
  * object, and only the object whose entry is committed counts.
  */
-export function nameOf(log: LogId, { slot, term, from, until, parts }: Segment): string {
-  const numbers = new Float64Array(parts.flatMap(({ length, checksum }) => [length, checksum]));
+export function nameOf(log: LogId, { slot, term, from, until, blocks }: Segment): string {
+  const numbers = new Float64Array(blocks.flatMap(({ length, checksum }) => [length, checksum]));
   const contents = crc32c(new Uint8Array(numbers.buffer));
   return `${folderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
 }

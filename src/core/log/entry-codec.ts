@@ -17,7 +17,7 @@ import {
   unpack,
 } from "./packed.ts";
 import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
-import type { Batch, LogEntry, Segment, SegmentPart } from "./types.ts";
+import type { Batch, Block, LogEntry, Segment } from "./types.ts";
 
 /** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
 const tags = {
@@ -39,7 +39,7 @@ const segment = tuple<Segment>({
   until: toPosition,
   bytes: toNatural,
   timestamp: toNatural,
-  parts: listOf(tuple({ until: toPosition, timestamp: toNatural, length: toNatural, checksum: toNatural })),
+  blocks: listOf(tuple({ until: toPosition, timestamp: toNatural, length: toNatural, checksum: toNatural })),
   slot: toNatural,
 });
 
@@ -137,16 +137,16 @@ export function batchOf(entry: LogEntry): Batch | null {
   return "batch" in entry ? entry.batch : null;
 }
 
-/** The bytes of a part of a segment: entries with batches. */
-export function encodePart(entries: readonly Entry[]): Uint8Array {
+/** The bytes of a block of a segment: entries with batches. */
+export function encodeBlock(entries: readonly Entry[]): Uint8Array {
   return pack(entries.map(({ index, term, checksum, data }) => [index, term, checksum, data]));
 }
 
-/** The entries of an intact part. Their data are views on `bytes`. Throws `CodecError`. */
-export const decodePart = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
+/** The entries of an intact block. Their data are views on `bytes`. Throws `CodecError`. */
+export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
 
 /** Whether these are the bytes that a segment's entry names. */
-export function isIntactPart(bytes: Uint8Array, { length, checksum }: SegmentPart): boolean {
+export function isIntactBlock(bytes: Uint8Array, { length, checksum }: Block): boolean {
   return bytes.length === length && crc32c(bytes) === checksum;
 }
 

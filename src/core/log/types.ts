@@ -440,11 +440,11 @@ export interface Segment {
   /** The timestamp of its last batch. */
   readonly timestamp: number;
   /** In their order in the object. */
-  readonly parts: readonly SegmentPart[];
+  readonly blocks: readonly Block[];
 }
 
 /** Batches that are read together. */
-export interface SegmentPart {
+export interface Block {
   readonly until: Seq;
   /** The timestamp of its last batch. */
   readonly timestamp: number;

@@ -1,9 +1,9 @@
 import { archival, nameOf, nextSegment } from "../../core/log/archive.ts";
 import { concat } from "../../core/log/bytes.ts";
-import { encodePart, isIntactPart } from "../../core/log/entry-codec.ts";
+import { encodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
 import { holds, slotOfLog } from "../../core/log/slot.ts";
 import type { Span } from "../../core/log/sweep.ts";
-import { type LogEntry, type LogId, type Segment, type SegmentPart, toSeq } from "../../core/log/types.ts";
+import { type Block, type LogEntry, type LogId, type Segment, toSeq } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
@@ -12,8 +12,8 @@ import type { NodeParts, ObjectStore } from "../host.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import { type Hints, Looks } from "../tasks/hints.ts";
 
-/** By how many parts a segment may exceed `segmentBytes`. Entries are larger than their records. */
-const sparePartsMax = 8;
+/** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
+const spareBlocksMax = 8;
 
 /** What the archiver and the reclaimer need from their node. */
 export interface ArchiveParts extends NodeParts {
@@ -31,7 +31,7 @@ interface Due extends Span {
 interface Draft extends Due {
   readonly term: Term;
   readonly upTo: Index;
-  readonly parts: SegmentPart[];
+  readonly blocks: Block[];
   readonly pieces: Uint8Array[];
 }
 
@@ -79,7 +79,7 @@ export class Archiver {
     const span = this.#next(upTo);
     if (span === null) return;
     this.#isBusy = true;
-    this.#gather({ ...span, term, upTo, parts: [], pieces: [] });
+    this.#gather({ ...span, term, upTo, blocks: [], pieces: [] });
   }
 
   /** The next batches to archive. Logs with many such batches take turns. */
@@ -116,11 +116,11 @@ export class Archiver {
     return span && { ...span, slot: slotOfLog(log) };
   }
 
-  /** Adds one part at a time, so that no request has to wait until the whole segment is read. */
+  /** Adds one block at a time, so that no request has to wait until the whole segment is read. */
   #gather(draft: Draft): void {
-    const { log, from, until, upTo, parts, pieces } = draft;
-    const next = parts.at(-1)?.until ?? toSeq(from);
-    const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#options.partBytes };
+    const { log, from, until, upTo, blocks, pieces } = draft;
+    const next = blocks.at(-1)?.until ?? toSeq(from);
+    const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#options.blockBytes };
     const range = { log, from: next, until: toSeq(until), ...limits, upTo };
     const entries = this.#parts.storage.batchEntries(range);
     const [first, last] = [entries[0], entries.at(-1)].map((entry) => entry && toStoredBatch(entry));
@@ -129,36 +129,36 @@ export class Archiver {
       this.#end(0);
       return;
     }
-    const piece = encodePart(entries);
+    const piece = encodeBlock(entries);
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
-    parts.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
+    blocks.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
     // The span was measured by its records. Whole entries can be many times as large, and all of a segment is in memory.
-    const { segmentBytes, partBytes } = this.#options;
+    const { segmentBytes, blockBytes } = this.#options;
     const isFull =
-      parts.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + sparePartsMax * partBytes;
+      blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + spareBlocksMax * blockBytes;
     if (end < until && !isFull) this.#parts.host.after(0, () => this.#gather(draft));
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }
 
-  #write({ slot, log, from, until, term, upTo, parts, pieces }: Draft): void {
+  #write({ slot, log, from, until, term, upTo, blocks, pieces }: Draft): void {
     const { storage, store } = this.#parts;
     const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
-    const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, parts };
+    const timestamp = blocks.at(-1)?.timestamp ?? 0;
+    const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, blocks };
     store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
   }
 
-  /** Reads the segment back, part by part. The object may come from an earlier attempt. */
+  /** Reads the segment back, block by block. The object may come from an earlier attempt. */
   #verify(log: LogId, segment: Segment, at: number, offset: number): void {
-    const part = segment.parts[at];
-    if (part === undefined) {
+    const block = segment.blocks[at];
+    if (block === undefined) {
       this.#parts.enter(() => this.#commit(log, segment));
       return;
     }
-    this.#parts.store.get(nameOf(log, segment), offset, part.length, (bytes) => {
-      if (bytes !== null && isIntactPart(bytes, part))
-        this.#verify(log, segment, at + 1, offset + part.length);
+    this.#parts.store.get(nameOf(log, segment), offset, block.length, (bytes) => {
+      if (bytes !== null && isIntactBlock(bytes, block))
+        this.#verify(log, segment, at + 1, offset + block.length);
       else this.#end(this.#options.retryMs);
     });
   }

@@ -5,16 +5,16 @@ import type { LogView } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import type { PartCache, PartLocation } from "./part-cache.ts";
+import type { BlockCache, BlockLocation } from "./block-cache.ts";
 
-/** A read needs these parts of segments, which must be fetched first. */
-export class PartsMissing extends Error {
-  readonly kind = "parts-missing";
-  readonly locations: readonly PartLocation[];
+/** A read needs these blocks of segments, which must be fetched first. */
+export class BlocksMissing extends Error {
+  readonly kind = "blocks-missing";
+  readonly locations: readonly BlockLocation[];
 
-  constructor(locations: readonly PartLocation[]) {
-    super("parts of segments must be fetched");
-    this.name = "PartsMissing";
+  constructor(locations: readonly BlockLocation[]) {
+    super("blocks of segments must be fetched");
+    this.name = "BlocksMissing";
     this.locations = locations;
   }
 }
@@ -23,18 +23,18 @@ export class PartsMissing extends Error {
 const segmentsMax = 16;
 
 /**
- * Reads batches as of one committed entry, from rows or from cached parts of segments. Throws `StorageError`, or `PartsMissing` if
- * a part is not cached.
+ * Reads batches as of one committed entry, from rows or from cached blocks of segments. Throws `StorageError`, or `BlocksMissing` if
+ * a block is not cached.
  */
 export class Reading {
   readonly #storage: Storage;
-  readonly #cache: PartCache;
+  readonly #cache: BlockCache;
   readonly #upTo: Index;
   readonly view: LogView;
   /** The batch that was read last. */
   #last: { readonly log: LogId; readonly batch: StoredBatch } | null = null;
 
-  constructor(storage: Storage, cache: PartCache, upTo: Index, view = storage.view(upTo)) {
+  constructor(storage: Storage, cache: BlockCache, upTo: Index, view = storage.view(upTo)) {
     this.#storage = storage;
     this.#cache = cache;
     this.#upTo = upTo;
@@ -81,10 +81,10 @@ export class Reading {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;
     // So far only the record's segment is known.
-    for (const location of partsFrom(this.view, span.log, found)) {
-      if (location.part.timestamp < timestamp) continue;
+    for (const location of blocksFrom(this.view, span.log, found)) {
+      if (location.block.timestamp < timestamp) continue;
       const entries = this.#cache.entries(location);
-      if (entries === null) throw new PartsMissing([location]);
+      if (entries === null) throw new BlocksMissing([location]);
       const batch = entries.map(toStoredBatch).find((it) => it.timestamp >= timestamp);
       return toSeq(Math.min(span.until, Math.max(found, batch?.start ?? found)));
     }
@@ -94,20 +94,20 @@ export class Reading {
   /** The archived batches, starting at `range.from`. The last one begins before `until`. */
   *#archived(range: Omit<BatchRange, "upTo">, until: number): Iterable<Entry> {
     const { log, from } = range;
-    const parts = partsFrom(this.view, log, from);
-    const used: PartLocation[] = [];
+    const blocks = blocksFrom(this.view, log, from);
+    const used: BlockLocation[] = [];
     for (let next: number = from; next < until; ) {
-      const location = parts.next();
+      const location = blocks.next();
       if (location.done === true) throw lost(log, next);
       used.push(location.value);
       const entries = this.#cache.entries(location.value);
-      // All parts of the page are fetched together. Otherwise one could push another out of the cache.
-      if (entries === null) throw new PartsMissing([...used, ...upcoming(parts, location.value, range)]);
+      // All blocks of the page are fetched together. Otherwise one could push another out of the cache.
+      if (entries === null) throw new BlocksMissing([...used, ...upcoming(blocks, location.value, range)]);
       for (const entry of entriesFrom(entries, from)) {
         if (toStoredBatch(entry).start >= until) return;
         yield entry;
       }
-      next = location.value.part.until;
+      next = location.value.block.until;
     }
   }
 }
@@ -131,38 +131,38 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
   return entries.slice(low);
 }
 
-/** The parts of a log's segments, starting with the part that holds record `from`. */
-function* partsFrom(view: LogView, log: LogId, from: number): Generator<PartLocation, void> {
+/** The blocks of a log's segments, starting with the block that holds record `from`. */
+function* blocksFrom(view: LogView, log: LogId, from: number): Generator<BlockLocation, void> {
   let next = from;
   for (let segments = view.segments(log, next, segmentsMax); segments.length > 0; ) {
     for (const segment of segments) {
       if (segment.from > next) throw lost(log, next);
-      yield* partsOf(log, segment, next);
+      yield* blocksOf(log, segment, next);
       next = segment.until;
     }
     segments = segments.length < segmentsMax ? [] : view.segments(log, next, segmentsMax);
   }
 }
 
-function* partsOf(log: LogId, segment: Segment, from: number): Generator<PartLocation, void> {
+function* blocksOf(log: LogId, segment: Segment, from: number): Generator<BlockLocation, void> {
   const name = nameOf(log, segment);
   let offset = 0;
-  for (const part of segment.parts) {
-    if (part.until > from) yield { name, offset, part };
-    offset += part.length;
+  for (const block of segment.blocks) {
+    if (block.until > from) yield { name, offset, block };
+    offset += block.length;
   }
 }
 
-/** The parts after `last` that a page may need too. */
+/** The blocks after `last` that a page may need too. */
 function* upcoming(
-  parts: Iterator<PartLocation, void>,
-  last: PartLocation,
+  blocks: Iterator<BlockLocation, void>,
+  last: BlockLocation,
   { from, until, recordsMax, bytesMax }: Omit<BatchRange, "upTo">,
-): Iterable<PartLocation> {
+): Iterable<BlockLocation> {
   const end = Math.min(until, from + recordsMax);
   let bytes = 0;
-  for (let next = last; next.part.until < end && bytes < bytesMax; bytes += next.part.length) {
-    const location = parts.next();
+  for (let next = last; next.block.until < end && bytes < bytesMax; bytes += next.block.length) {
+    const location = blocks.next();
     if (location.done === true) return;
     next = location.value;
     yield next;

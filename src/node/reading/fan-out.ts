@@ -5,7 +5,7 @@ import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts"
 import { isEnd } from "../../protocol/transport/answers.ts";
 import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
-import { PartsMissing } from "../archive/reading.ts";
+import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
 import type { Replica, Subscriber } from "./replica.ts";
 
@@ -172,7 +172,7 @@ export class FanOut {
     const { bytes } = sent;
     if (this.#mayRead(subscriber, replica, index)) {
       const page = this.#page(subscriber, replica, index);
-      if (page instanceof PartsMissing) this.#fetch(subscriber, replica, page);
+      if (page instanceof BlocksMissing) this.#fetch(subscriber, replica, page);
       else this.#give(subscriber, page, sent);
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
@@ -231,7 +231,11 @@ export class FanOut {
   }
 
   /** The next page of a subscriber. It is read only once for all subscribers at the same position. */
-  #page({ position, tenant }: Subscriber, replica: Replica, index: Index): QueryResult | PartsMissing | null {
+  #page(
+    { position, tenant }: Subscriber,
+    replica: Replica,
+    index: Index,
+  ): QueryResult | BlocksMissing | null {
     const { name, log, next: seq, awaitsSnapshot } = position;
     const key = `${log}:${awaitsSnapshot ? "snapshot" : seq}`;
     const before = this.#pages.get(key);
@@ -239,14 +243,14 @@ export class FanOut {
     const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
     const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
     const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
-    if (page instanceof PartsMissing) return page;
+    if (page instanceof BlocksMissing) return page;
     if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
     this.#pages.set(key, page);
     return page;
   }
 
   /** Fetches the archived records that a subscriber needs next. It is due again once they are cached. */
-  #fetch(subscriber: Subscriber, replica: Replica, missing: PartsMissing): void {
+  #fetch(subscriber: Subscriber, replica: Replica, missing: BlocksMissing): void {
     if (this.#fetching.has(subscriber)) return;
     this.#fetching.add(subscriber);
     replica.fetch(missing, {

@@ -26,8 +26,8 @@ import type {
   Rows,
   RowsQuery,
 } from "../../protocol/transport/requests.ts";
-import { PartCache } from "../archive/part-cache.ts";
-import { endOf, lost, PartsMissing, Reading } from "../archive/reading.ts";
+import { BlockCache } from "../archive/block-cache.ts";
+import { BlocksMissing, endOf, lost, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
 import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
@@ -42,10 +42,10 @@ const LOGS_MAX = 200;
 const FORKS_MAX = 1_000;
 
 /** The cache of a node without an archive. */
-const emptyCache = new PartCache(null);
+const emptyCache = new BlockCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and cached parts of segments. Returns `PartsMissing` if more parts must
+ * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing` if more parts must
  * be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws `StorageError`.
  */
 export function resultOf(
@@ -55,16 +55,16 @@ export function resultOf(
   cache = emptyCache,
   slots = allSlots,
   reading = new Reading(storage, cache, upTo),
-): QueryResult | PartsMissing {
+): QueryResult | BlocksMissing {
   try {
     return evaluate(query, storage, upTo, cache, slots, reading);
   } catch (error) {
-    if (error instanceof PartsMissing) return error;
+    if (error instanceof BlocksMissing) return error;
     throw error;
   }
 }
 
-/** As `resultOf`, but throws `PartsMissing`. */
+/** As `resultOf`, but throws `BlocksMissing`. */
 export function evaluate(
   query: Exclude<Query, PullQuery>,
   storage: Storage,

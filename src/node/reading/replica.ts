@@ -6,8 +6,8 @@ import type { Index } from "../../core/raft/types.ts";
 import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
-import type { PartCache, PartsReader } from "../archive/part-cache.ts";
-import { type PartsMissing, Reading } from "../archive/reading.ts";
+import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
+import { type BlocksMissing, Reading } from "../archive/reading.ts";
 import type { NodeParts } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
 import { isFault, type Storage } from "../storage/contract.ts";
@@ -26,10 +26,10 @@ export class Replica {
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #splits: Splits;
-  readonly #cache: PartCache;
+  readonly #cache: BlockCache;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor({ raft, storage, splits }: NodeParts, cache: PartCache, limiter: RateLimiter) {
+  constructor({ raft, storage, splits }: NodeParts, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
     this.#raft = raft;
     this.#storage = storage;
@@ -73,15 +73,15 @@ export class Replica {
   }
 
   /** Reads a page, as `result` does. */
-  page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | PartsMissing | null {
+  page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | BlocksMissing | null {
     return this.result({ kind: "page", ...query, waitMs: 0 }, upTo);
   }
 
   /**
-   * Answers a query as of the readable index `upTo`, from rows and cached parts of segments. Null: this node can't find
-   * the records, and another node may. If parts are missing, `fetch` them first.
+   * Answers a query as of the readable index `upTo`, from rows and cached blocks of segments. Null: this node can't find
+   * the records, and another node may. If blocks are missing, `fetch` them first.
    */
-  result(query: Query, upTo: Index): QueryResult | PartsMissing | null {
+  result(query: Query, upTo: Index): QueryResult | BlocksMissing | null {
     if (query.kind === "pull") return this.#splits.pulled(query, upTo);
     const slots = this.#splits.slotsAt(upTo);
     try {
@@ -102,8 +102,8 @@ export class Replica {
     return this.#last.reading;
   }
 
-  /** As `PartCache.fetch`. */
-  fetch({ locations }: PartsMissing, reader: PartsReader): void {
+  /** As `BlockCache.fetch`. */
+  fetch({ locations }: BlocksMissing, reader: BlocksReader): void {
     this.#cache.fetch(locations, reader);
   }
 }

@@ -12,7 +12,7 @@ import type {
   QueryRequest,
   Request,
 } from "../../protocol/transport/requests.ts";
-import type { SalvagePartRequest, SalvageRequest } from "../../protocol/transport/salvage.ts";
+import type { SalvageBlockRequest, SalvageRequest } from "../../protocol/transport/salvage.ts";
 import type { FailureDetector } from "../failure-detector.ts";
 import type { NodeParts } from "../host.ts";
 import type { NodeCounters } from "../measures.ts";
@@ -112,7 +112,7 @@ export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kin
 /** Requests for a node that takes part in its shard. */
 export type MemberRequest = Exclude<
   Request,
-  BootstrapRequest | JoinRequest | SalvageRequest | SalvagePartRequest
+  BootstrapRequest | JoinRequest | SalvageRequest | SalvageBlockRequest
 >;
 
 /** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */

@@ -294,7 +294,7 @@ function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index)
   const [segment] = from < incarnation.state.archived ? view.segments(incarnation.id, from, 1) : [];
   if (segment !== undefined) {
     // A segment stays as a whole. Its object is a little larger than its records.
-    const length = segment.parts.reduce((sum, part) => sum + part.length, 0);
+    const length = segment.blocks.reduce((sum, block) => sum + block.length, 0);
     return tail.bytes - Math.max(0, segment.bytes - length);
   }
   const range = { log: incarnation.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };

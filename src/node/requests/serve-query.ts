@@ -3,7 +3,7 @@ import { type Index, toIndex } from "../../core/raft/types.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
 import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../protocol/transport/requests.ts";
-import { PartsMissing } from "../archive/reading.ts";
+import { BlocksMissing } from "../archive/reading.ts";
 import {
   awaitTurn,
   confirm,
@@ -93,8 +93,8 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
     return;
   }
   const result = parts.replica.result(query, index);
-  if (result instanceof PartsMissing) {
-    awaitParts(parts, request, result, ticket);
+  if (result instanceof BlocksMissing) {
+    awaitBlocks(parts, request, result, ticket);
     return;
   }
   if (result === null) {
@@ -120,8 +120,8 @@ function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page):
   return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
 }
 
-/** Fetches the missing parts of segments, and then reads again. */
-function awaitParts(parts: MemberParts, request: Asked, missing: PartsMissing, ticket: Ticket): void {
+/** Fetches the missing blocks of segments, and then reads again. */
+function awaitBlocks(parts: MemberParts, request: Asked, missing: BlocksMissing, ticket: Ticket): void {
   ticket.ifLate = () => failure(parts, "archive-unavailable");
   parts.replica.fetch(missing, {
     tenant: request.tenant ?? "",

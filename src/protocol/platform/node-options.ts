@@ -129,14 +129,14 @@ function freeShare({ REGIONS = "", SHARDS }: NodeVars): number {
   return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
 }
 
-/** A segment is read in parts, so that a page does not need all of it. */
-const partBytesMax = 1_048_576;
+/** A segment is read in blocks, so that a page does not need all of it. */
+const blockBytesMax = 1_048_576;
 
 function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
   return {
     rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
     segmentBytes,
-    partBytes: Math.min(segmentBytes, partBytesMax),
+    blockBytes: Math.min(segmentBytes, blockBytesMax),
     lookMs: 1_000,
     retryMs: 10_000,
     patrolMs: 60_000,
@@ -171,8 +171,8 @@ export interface ArchiveOptions {
   readonly rule: ArchiveRule;
   /** The approximate size of the records in one segment, bytes. */
   readonly segmentBytes: number;
-  /** The approximate size of the records in one part, bytes. */
-  readonly partBytes: number;
+  /** The approximate size of the records in one block, bytes. */
+  readonly blockBytes: number;
   /** How often a leader checks some logs for old records, ms. */
   readonly lookMs: number;
   /** How long to wait after the archive has failed, ms. */

@@ -27,7 +27,7 @@ const answerKinds = {
   split: ["split", "split-refused"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
-  "salvage-part": ["salvaged-part"],
+  "salvage-block": ["salvaged-block"],
   join: ["joined"],
   query: ["result"],
 } as const satisfies Readonly<Record<Request["kind"], readonly Answer["kind"][]>>;

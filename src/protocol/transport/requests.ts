@@ -10,7 +10,7 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
-import type { Salvaged, SalvagedPart, SalvagePartRequest, SalvageRequest } from "./salvage.ts";
+import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
  * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached. The region of a
@@ -42,7 +42,7 @@ export type Request = Carried &
     | SplitRequest
     | BootstrapRequest
     | SalvageRequest
-    | SalvagePartRequest
+    | SalvageBlockRequest
     | JoinRequest
     | QueryRequest
   );
@@ -294,7 +294,7 @@ export type Answer = Mapped &
     | SplitAnswer
     | BootstrapAnswer
     | Salvaged
-    | SalvagedPart
+    | SalvagedBlock
     | JoinAnswer
     | QueryAnswer
     | Failure

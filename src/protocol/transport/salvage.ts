@@ -1,5 +1,5 @@
 import type { SplitPoint } from "../../core/log/splits.ts";
-import type { SegmentPart } from "../../core/log/types.ts";
+import type { Block } from "../../core/log/types.ts";
 import type { Entry, Index, Term } from "../../core/raft/types.ts";
 
 /** Asks one node for its rows after an index, committed or not. The limits are those of `RowsQuery`. */
@@ -27,16 +27,16 @@ export interface Salvaged {
     | null;
 }
 
-/** Asks one node for a part of the segment with this name. */
-export interface SalvagePartRequest {
-  readonly kind: "salvage-part";
+/** Asks one node for a block of the segment with this name. */
+export interface SalvageBlockRequest {
+  readonly kind: "salvage-block";
   readonly name: string;
   readonly offset: number;
-  readonly part: SegmentPart;
+  readonly block: Block;
 }
 
-export interface SalvagedPart {
-  readonly kind: "salvaged-part";
+export interface SalvagedBlock {
+  readonly kind: "salvaged-block";
   /** Null: the object is gone, or is damaged. */
   readonly entries: readonly Entry[] | null;
 }

@@ -279,7 +279,7 @@ describe("a salvage of archived records", () => {
 
   async function archived(): Promise<Scene> {
     const rule = { afterBytes: 1, afterAgeMs: null };
-    const scene = await lived({ archive: { ...options.archive, rule, segmentBytes: 200, partBytes: 100 } });
+    const scene = await lived({ archive: { ...options.archive, rule, segmentBytes: 200, blockBytes: 100 } });
     await scene.append(low, ...texts);
     scene.fleet.until(() => scene.bucket.objects.size >= 3);
     scene.fleet.pass(12_000);
@@ -289,7 +289,7 @@ describe("a salvage of archived records", () => {
   test("has them all, and does not take an archive that is down for an empty one", async () => {
     const scene = await archived();
     scene.wipe("main", 1, 2);
-    const matches = (request: Request): boolean => request.kind === "salvage-part";
+    const matches = (request: Request): boolean => request.kind === "salvage-block";
     const setDown = (isDown: boolean) => () => Object.assign(scene.bucket, { isDown });
     scene.events.push(
       { when: "before", matches, happen: setDown(true) },

@@ -1,12 +1,12 @@
 import { archival, nameOf, nextSegment } from "../../../src/core/log/archive.ts";
 import { concat } from "../../../src/core/log/bytes.ts";
-import { encodePart } from "../../../src/core/log/entry-codec.ts";
+import { encodeBlock } from "../../../src/core/log/entry-codec.ts";
 import { allSlots, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type Segment, toSeq } from "../../../src/core/log/types.ts";
 import { crc32c } from "../../../src/core/raft/crc32c.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
-import { PartCache } from "../../../src/node/archive/part-cache.ts";
-import { PartsMissing } from "../../../src/node/archive/reading.ts";
+import { BlockCache } from "../../../src/node/archive/block-cache.ts";
+import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { toStoredBatch } from "../../../src/node/storage/row.ts";
@@ -18,7 +18,7 @@ import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
 export class SmallArchive {
   readonly storage: Storage;
   readonly #objects = new Map<string, Uint8Array>();
-  readonly #shelf = new PartCache({
+  readonly #shelf = new BlockCache({
     get: (name, offset, length, done) =>
       done(this.#objects.get(name)?.slice(offset, offset + length) ?? null),
   });
@@ -39,8 +39,8 @@ export class SmallArchive {
     const [from, until] = [toSeq(span.from), toSeq(span.until)];
     const limits = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY };
     const entries = this.storage.batchEntries({ log: incarnation.id, from, until, ...limits, upTo: last });
-    const pieces = entries.map((entry) => encodePart([entry]));
-    const parts = entries.map((entry, at) => {
+    const pieces = entries.map((entry) => encodeBlock([entry]));
+    const blocks = entries.map((entry, at) => {
       const { start, count, timestamp } = toStoredBatch(entry);
       const piece = pieces[at] as Uint8Array;
       return {
@@ -51,8 +51,8 @@ export class SmallArchive {
       };
     });
     const bytes = view.batchAt(incarnation.id, until - 1)?.bytes ?? 0;
-    const timestamp = parts.at(-1)?.timestamp ?? 0;
-    const segment: Segment = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, parts };
+    const timestamp = blocks.at(-1)?.timestamp ?? 0;
+    const segment: Segment = { slot: slotOfLog(incarnation), term: 1, from, until, bytes, timestamp, blocks };
     const entry = archival(incarnation.id, segment, view, now);
     if (entry === null) throw new Error("the segment does not fit");
     this.#objects.set(nameOf(incarnation.id, segment), concat(pieces));
@@ -63,7 +63,7 @@ export class SmallArchive {
     if (query.kind === "pull") throw new Error("nothing splits here");
     for (;;) {
       const result = resultOf(query, this.storage, upTo, this.#shelf, slots);
-      if (!(result instanceof PartsMissing)) return result as ResultOf<Q>;
+      if (!(result instanceof BlocksMissing)) return result as ResultOf<Q>;
       this.#shelf.fetch(result.locations, {
         tenant: "",
         isWaiting: () => true,

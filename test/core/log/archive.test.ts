@@ -88,7 +88,7 @@ describe("the object of a segment", () => {
   it("has a name that tells what it holds, and is another one for other contents", () => {
     const segment = segmentOf(4, 8, 3);
     expect(parseName(nameOf(log, segment))).toEqual({ slot: segment.slot, log, from: 4, until: 8, term: 3 });
-    const other = { ...segment, parts: segment.parts.map((part) => ({ ...part, checksum: 8 })) };
+    const other = { ...segment, blocks: segment.blocks.map((block) => ({ ...block, checksum: 8 })) };
     expect(nameOf(log, other)).not.toBe(nameOf(log, segment));
     expect(parseName("notes.txt")).toBeNull();
   });

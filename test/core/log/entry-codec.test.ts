@@ -59,10 +59,10 @@ const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fen
   }),
 );
 
-const part = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
+const block = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const segment = fc.record({
   ...{ slot: natural, term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
-  parts: fc.array(part),
+  blocks: fc.array(block),
 });
 
 const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(

@@ -19,9 +19,9 @@ export function fill<T extends Storage>(storage: T, create: Command = createComm
 
 export const segmentOf = (from: number, until: number, term = 1): Segment => {
   const [end, timestamp] = [toSeq(until), 5 * until];
-  const parts = [{ until: end, timestamp, length: 9, checksum: 7 }];
+  const blocks = [{ until: end, timestamp, length: 9, checksum: 7 }];
   const bytes = (until / 2) * batchBytes;
-  return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, parts };
+  return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, blocks };
 };
 
 /** Writes the entry about a segment of that log. False: it is refused. */

@@ -1,5 +1,5 @@
 import type { Index } from "../../../src/core/raft/types.ts";
-import { PartCache } from "../../../src/node/archive/part-cache.ts";
+import { BlockCache } from "../../../src/node/archive/block-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { Page, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
@@ -15,12 +15,12 @@ type Find = (name: string) => Uint8Array | undefined;
 
 /** The result of a query from a node's rows and, for what is archived, from the bucket. */
 function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Index, find: Find): QueryResult {
-  const shelf = new PartCache({
+  const shelf = new BlockCache({
     get: (name, offset, length, done) => done(find(name)?.slice(offset, offset + length) ?? null),
   });
   for (;;) {
     const result = resultOf(query, storage, upTo, shelf);
-    if (result.kind !== "parts-missing") return result;
+    if (result.kind !== "blocks-missing") return result;
     shelf.fetch(result.locations, {
       tenant: "",
       isWaiting: () => true,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
-import { PartsMissing } from "../../../src/node/archive/reading.ts";
+import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type {
   Answer,
@@ -34,7 +34,7 @@ export function probe({ name: node }: Machine, replica: Replica, index: Index, l
   for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
     const result = replica.result(query, index);
     require(result !== null, "same answers", () => `${node} can't read ${JSON.stringify(query)} at ${index}`);
-    if (!(result instanceof PartsMissing)) checkResult(node, query, result, index, ledger);
+    if (!(result instanceof BlocksMissing)) checkResult(node, query, result, index, ledger);
   }
 }
 

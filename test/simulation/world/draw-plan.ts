@@ -139,7 +139,7 @@ function withArchive(plan: Plan, random: Random): Plan {
   const archive = {
     rule: { afterBytes, afterAgeMs },
     segmentBytes: random.pick([1, 50, 50, 200]),
-    partBytes: random.pick([1, 50, 1_000]),
+    blockBytes: random.pick([1, 50, 1_000]),
     lookMs: electionTimeoutMs * random.pick([0, 1, 5]),
     retryMs: electionTimeoutMs,
     patrolMs: electionTimeoutMs * random.between(1, 5),
@@ -204,7 +204,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     },
     archive: {
       rule: { afterBytes: null, afterAgeMs: null },
-      ...{ segmentBytes: 1, partBytes: 1, lookMs: 0, retryMs: 0, patrolMs: 0 },
+      ...{ segmentBytes: 1, blockBytes: 1, lookMs: 0, retryMs: 0, patrolMs: 0 },
     },
   };
 }

@@ -6,7 +6,7 @@ import { votersIn } from "../../../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../../../core/raft/types.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
-import type { Salvaged, SalvagePartRequest, SalvageRequest } from "../../../protocol/transport/salvage.ts";
+import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { type Freshness, newest } from "../../../routing/context.ts";
 import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
@@ -93,7 +93,10 @@ export class SalvageSource extends BackupSource {
     );
   }
 
-  #ask<R extends SalvageRequest | SalvagePartRequest>(request: R, node = this.#node): Promise<DoneAnswer<R>> {
+  #ask<R extends SalvageRequest | SalvageBlockRequest>(
+    request: R,
+    node = this.#node,
+  ): Promise<DoneAnswer<R>> {
     const { api, call, shard } = this.context();
     this.queries += 1;
     return api.router.toNode(call, shard, node, request);
@@ -113,11 +116,12 @@ export class SalvageSource extends BackupSource {
   ): AsyncGenerator<Part, void, undefined> {
     let offset = 0;
     let isWhole = true;
-    for (const part of segment.parts) {
-      const { entries } = await this.#ask({ kind: "salvage-part", name: nameOf(log, segment), offset, part });
+    for (const block of segment.blocks) {
+      const name = nameOf(log, segment);
+      const { entries } = await this.#ask({ kind: "salvage-block", name, offset, block });
       if (entries === null) isWhole = false;
       else yield { kind: "archived", entries };
-      offset += part.length;
+      offset += block.length;
     }
     if (!isWhole && this.#isLed) this.endMin = (await this.rowsAfter(index, newest)).index;
   }

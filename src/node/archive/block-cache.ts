@@ -1,47 +1,47 @@
-import { decodePart, isIntactPart } from "../../core/log/entry-codec.ts";
-import type { SegmentPart } from "../../core/log/types.ts";
+import { decodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
+import type { Block } from "../../core/log/types.ts";
 import type { Entry } from "../../core/raft/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { ObjectStore } from "../host.ts";
 
-/** A part of a segment, and where it is. */
-export interface PartLocation {
+/** A block of a segment, and where it is. */
+export interface BlockLocation {
   /** The name of the segment's object. */
   readonly name: string;
   readonly offset: number;
-  readonly part: SegmentPart;
+  readonly block: Block;
 }
 
-/** A request or a tail that waits for parts. */
-export interface PartsReader {
+/** A request or a tail that waits for blocks. */
+export interface BlocksReader {
   readonly tenant: string;
   /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */
   isWaiting(): boolean;
   /**
-   * Called when all parts are in the cache together, or when one can't be read now. `hasPaid`: parts were fetched for this
-   * reader. It must then not wait for its tenant's turn: during each wait, the parts might leave the cache again.
+   * Called when all blocks are in the cache together, or when one can't be read now. `hasPaid`: blocks were fetched for this
+   * reader. It must then not wait for its tenant's turn: during each wait, the blocks might leave the cache again.
    */
   done(isThere: boolean, hasPaid: boolean): void;
 }
 
 interface Fetch {
-  readonly locations: readonly PartLocation[];
-  readonly reader: PartsReader;
+  readonly locations: readonly BlockLocation[];
+  readonly reader: BlocksReader;
 }
 
 /** The size of the cache, bytes. */
 const bytesMax = 16_777_216;
 
-/** The most fetches at a time. Each holds the parts of one page. */
+/** The most fetches at a time. Each holds the blocks of one page. */
 const fetchesMax = 4;
 
-/** The most recently read parts of segments. All readers of a node share them. */
-export class PartCache {
+/** The most recently read blocks of segments. All readers of a node share them. */
+export class BlockCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #limiter: RateLimiter | null;
-  /** The cached parts. The most recently used one is last. */
-  readonly #parts = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
+  /** The cached blocks. The most recently used one is last. */
+  readonly #blocks = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
   #bytes = 0;
   #underWay = 0;
   /** The waiting fetches by tenant, in the order of their turns. */
@@ -54,18 +54,18 @@ export class PartCache {
     this.#store = store;
   }
 
-  /** The entries of a part; null: it must be fetched. */
-  entries(location: PartLocation): readonly Entry[] | null {
+  /** The entries of a block; null: it must be fetched. */
+  entries(location: BlockLocation): readonly Entry[] | null {
     const key = keyOf(location);
-    const found = this.#parts.get(key);
+    const found = this.#blocks.get(key);
     if (found === undefined) return null;
-    this.#parts.delete(key);
-    this.#parts.set(key, found);
+    this.#blocks.delete(key);
+    this.#blocks.set(key, found);
     return found.entries;
   }
 
-  /** Fetches parts for a reader. Tenants take turns. */
-  fetch(locations: readonly PartLocation[], reader: PartsReader): void {
+  /** Fetches blocks for a reader. Tenants take turns. */
+  fetch(locations: readonly BlockLocation[], reader: BlocksReader): void {
     const queue = this.#waiting.get(reader.tenant) ?? [];
     queue.push({ locations, reader });
     this.#waiting.set(reader.tenant, queue);
@@ -73,7 +73,7 @@ export class PartCache {
   }
 
   /**
-   * Starts waiting fetches. This must not recurse: a fetch whose parts are cached ends at once, and there can be thousands of
+   * Starts waiting fetches. This must not recurse: a fetch whose blocks are cached ends at once, and there can be thousands of
    * such fetches.
    */
   #goOn(): void {
@@ -91,9 +91,9 @@ export class PartCache {
 
   #start({ locations, reader }: Fetch): void {
     this.#underWay += 1;
-    const hasPaid = locations.some((location) => !this.#parts.has(keyOf(location)));
-    const found = new Map<PartLocation, readonly Entry[] | null>();
-    const settle = (location: PartLocation, entries: readonly Entry[] | null): void => {
+    const hasPaid = locations.some((location) => !this.#blocks.has(keyOf(location)));
+    const found = new Map<BlockLocation, readonly Entry[] | null>();
+    const settle = (location: BlockLocation, entries: readonly Entry[] | null): void => {
       found.set(location, entries);
       if (found.size < locations.length) return;
       this.#underWay = lowered(this.#underWay, 1, "the reads of segments under way");
@@ -108,32 +108,32 @@ export class PartCache {
       this.#read(location, reader.tenant, (entries) => settle(location, entries));
   }
 
-  #read(location: PartLocation, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
+  #read(location: BlockLocation, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
     const there = this.entries(location);
     if (there !== null || this.#store === null) {
       done(there);
       return;
     }
-    const { name, offset, part } = location;
-    this.#limiter?.charge(tenant, costMs.request + part.length * costMs.byteSent);
-    this.#store.get(name, offset, part.length, (bytes) => {
-      const isIntact = bytes !== null && isIntactPart(bytes, part);
+    const { name, offset, block } = location;
+    this.#limiter?.charge(tenant, costMs.request + block.length * costMs.byteSent);
+    this.#store.get(name, offset, block.length, (bytes) => {
+      const isIntact = bytes !== null && isIntactBlock(bytes, block);
       if (bytes !== null && !isIntact) console.error(`segment ${name} is damaged at byte ${offset}`);
-      done(isIntact ? decodePart(bytes) : null);
+      done(isIntact ? decodeBlock(bytes) : null);
     });
   }
 
-  #add(location: PartLocation, entries: readonly Entry[]): void {
+  #add(location: BlockLocation, entries: readonly Entry[]): void {
     if (this.entries(location) !== null) return;
-    const { length } = location.part;
-    this.#parts.set(keyOf(location), { entries, length });
+    const { length } = location.block;
+    this.#blocks.set(keyOf(location), { entries, length });
     this.#bytes += length;
-    for (const [key, oldest] of this.#parts) {
+    for (const [key, oldest] of this.#blocks) {
       if (this.#bytes <= bytesMax) break;
-      this.#parts.delete(key);
-      this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached parts");
+      this.#blocks.delete(key);
+      this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached blocks");
     }
   }
 }
 
-const keyOf = ({ name, offset }: PartLocation): string => `${offset}:${name}`;
+const keyOf = ({ name, offset }: BlockLocation): string => `${offset}:${name}`;
