@@ -57,8 +57,8 @@ export function styled(style: Style, text: string): string {
 }
 
 const noLines = Object.fromEntries(
-  ["top", "bottom", "left", "right", "mid"].flatMap((place) =>
-    ["", "-mid", "-left", "-right"].map((end) => [`${place}${end}`, ""]),
+  ["top", "bottom", "left", "right", "mid"].flatMap((side) =>
+    ["", "-mid", "-left", "-right"].map((end) => [`${side}${end}`, ""]),
   ),
 );
 

@@ -14,8 +14,8 @@ const MAJOR_MIN = 5;
  */
 export function loadMiniflare(): MiniflareModule {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
-  const places = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
-  const found = places.find((place) => place !== null && versionAt(place) >= MAJOR_MIN) ?? null;
+  const parents = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
+  const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN) ?? null;
   const file = found === null ? null : resolveFrom(found, "miniflare");
   if (file === null) {
     const { wrangler } = manifest().devDependencies;
@@ -25,18 +25,18 @@ export function loadMiniflare(): MiniflareModule {
   return createRequire(file)(file);
 }
 
-/** The file that `name` resolves to for a module at `place`; null if there is none. */
-export function resolveFrom(place: string, name: string): string | null {
+/** The file that `name` resolves to for a module at `parent`; null if there is none. */
+export function resolveFrom(parent: string, name: string): string | null {
   try {
-    return createRequire(place).resolve(name);
+    return createRequire(parent).resolve(name);
   } catch {
     return null;
   }
 }
 
 /** The major version of the Miniflare that a module at this place would import; 0 if there is none. */
-function versionAt(place: string): number {
-  const file = resolveFrom(place, "miniflare/package.json");
+function versionAt(parent: string): number {
+  const file = resolveFrom(parent, "miniflare/package.json");
   if (file === null) return 0;
   const { version } = JSON.parse(readFileSync(file, "utf8")) as { version: string };
   return Number.parseInt(version, 10);

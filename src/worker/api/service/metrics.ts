@@ -193,7 +193,7 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
     const { position } = consumerIn(document);
     const consumer = document.key.slice(CONSUMER_PREFIX.length);
     return {
-      labels: { cluster: ctx.cluster.name, log, consumer },
+      labels: { cluster: ctx.shard.name, log, consumer },
       position,
       lag: Math.max(0, tail - position),
     };
@@ -224,7 +224,7 @@ async function heldBy(
   if (prefixes.length === 0) return [];
   const [holdings, owners] = await Promise.all([
     holdingsOf(ctx, [...new Set(prefixes)], here),
-    ownersIn(dispatchersOf(ctx.call.env), ctx.cluster, timeoutMs),
+    ownersIn(dispatchersOf(ctx.call.env), ctx.shard, timeoutMs),
   ]);
   return holdings.map((held) => withSubscriptions(held, owners));
 }

@@ -50,7 +50,7 @@ function stepsAt(first: number) {
   const consumer = fc.record({
     kind: fc.constant("consumer"),
     consumer: fc.constant("c"),
-    position: position,
+    position,
   });
   const step = fc.oneof(begin, batch, batch, emptied, skip, consumer, finish);
   const name = fc.constantFrom("b", "c");
