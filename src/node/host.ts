@@ -45,7 +45,7 @@ export interface Host {
   after(ms: number, run: () => void): () => void;
 }
 
-/** What a node's drive loop gives to its chores and to its requests. */
+/** What a node's drive loop gives to its background tasks and to its requests. */
 export interface NodeParts {
   readonly host: Host;
   readonly raft: Raft;

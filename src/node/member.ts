@@ -291,7 +291,7 @@ export class Member {
       this.raft.tick(this.now());
       this.#take(null);
       this.#storageLimit.alarm();
-      this.#doChores(false);
+      this.#runTasks(false);
       this.splitter.review(true);
     });
     this.#runCycle();
@@ -314,8 +314,8 @@ export class Member {
     return [new Archiver(parts, archive, hints), new Reclaimer(parts, archive, hints)];
   }
 
-  /** Does the chores: at each alarm, and at a leader once more before its shard sleeps. */
-  #doChores(isLast: boolean): void {
+  /** Runs the background tasks: at each alarm, and at a leader once more before its shard sleeps. */
+  #runTasks(isLast: boolean): void {
     this.placement.review(this.now(), this.#host.now());
     this.#replacer.review();
     this.#sweeper.review(this.now(), this.#host.now(), (entry) => this.#proposeOwn(entry));
@@ -327,7 +327,7 @@ export class Member {
     this.#take(null);
   }
 
-  /** Proposes an entry of a chore, unless a split has moved its log. No request waits for it. */
+  /** Proposes an entry of a background task, unless a split has moved its log. No request waits for it. */
   #proposeOwn(entry: LogEntry): boolean {
     const isMoved = "state" in entry && !holds(this.splits.slotsAt(this.raft.state.lastIndex), entry);
     return isMoved || this.#propose(entry);
@@ -347,7 +347,7 @@ export class Member {
     return isTaken;
   }
 
-  /** Makes sure that the alarm rings when consensus or a chore next needs it. */
+  /** Makes sure that the alarm rings when consensus or a background task next needs it. */
   armAlarm(): void {
     const { reviewAt } = this.#notifier;
     if (reviewAt !== null) this.#host.wakeAt(reviewAt);
@@ -415,7 +415,7 @@ export class Member {
       this.#take(null);
     }
     const maySleep = this.raft.maySleep(this.now());
-    if (maySleep) this.#doChores(true);
+    if (maySleep) this.#runTasks(true);
     this.#notifier.review();
     // If this node dies while it notifies the dispatcher, the other nodes must be awake to do that instead.
     this.#isKeptAwake = maySleep && (this.#notifier.isBusy || this.#isAtWork() || !this.#compaction.isDone);

@@ -82,7 +82,7 @@ export class Growth {
     if (incarnation !== null) this.#halves[this.#halfOf(incarnation)] += count;
   }
 
-  /** Called with the chores. Returns whether the shard should split now. */
+  /** Called with the background tasks. Returns whether the shard should split now. */
   review(): boolean {
     const { raft, splits, host } = this.#parts;
     const { shardsMax, afterMs } = this.#options;
