@@ -1,5 +1,11 @@
 import { BackupError, framesOf } from "../core/backup/frames.ts";
-import { continues, decodePart, type Part, type Position, type WholeShard } from "../core/backup/parts.ts";
+import {
+  continues,
+  decodeSection,
+  type Position,
+  type Section,
+  type WholeShard,
+} from "../core/backup/sections.ts";
 import { shardIdAt } from "../core/log/slot.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
@@ -15,7 +21,7 @@ const attemptsMax = 10;
 export interface Destination {
   /** How far the backup is written. The download moves it. */
   readonly position: Position;
-  /** Adds the next part. `payload` is the payload of its frame. */
+  /** Adds the next section. `payload` is the payload of its frame. */
   append(payload: Uint8Array): Promise<void>;
 }
 
@@ -31,7 +37,7 @@ interface DownloadOptions {
 
 interface Received {
   readonly payload: Uint8Array;
-  readonly part: Part;
+  readonly section: Section;
   /** About how many entries the shard has. */
   readonly total: number;
 }
@@ -62,11 +68,11 @@ async function downloadShard(
     const onLost = (error: unknown): void => {
       lost = error;
     };
-    const parts = received(answered(connection, position, options), position, attempt > 1, onLost);
-    for await (const { payload, part, total } of parts) {
+    const sections = received(answered(connection, position, options), position, attempt > 1, onLost);
+    for await (const { payload, section, total } of sections) {
       await destination.append(payload);
-      position.pass(part);
-      if (part.kind === "end") return;
+      position.pass(section);
+      if (section.kind === "end") return;
       options.onProgress?.(before + position.after, before + Math.max(total, position.after));
     }
     if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
@@ -78,20 +84,20 @@ async function downloadShard(
 }
 
 /**
- * The next parts, until the answer ends or breaks off. Throws only if it makes no sense to ask again. `isKnown`: the cluster has
+ * The next sections, until the answer ends or breaks off. Throws only if it makes no sense to ask again. `isKnown`: the cluster has
  * answered an earlier attempt.
  */
 async function* received(
-  parts: AsyncIterable<Received>,
+  sections: AsyncIterable<Received>,
   position: Position,
   isKnown: boolean,
   onLost: (error: unknown) => void,
 ): AsyncGenerator<Received, void, undefined> {
   try {
-    for await (const next of parts) {
-      const { part } = next;
-      if (part.kind === "head" && position.head !== null && continues(part, position.head)) continue;
-      if (!position.isNext(part) || (part.kind === "head" && !position.continuesEarlier(part)))
+    for await (const next of sections) {
+      const { section } = next;
+      if (section.kind === "head" && position.head !== null && continues(section, position.head)) continue;
+      if (!position.isNext(section) || (section.kind === "head" && !position.continuesEarlier(section)))
         throw beganAsAnother();
       yield next;
     }
@@ -116,7 +122,7 @@ const isTemporary = (error: unknown): boolean =>
   (error.problem.status >= 500 || error.problem.status === 429) &&
   error.problem.kind !== "unexpected-answer";
 
-/** The parts of one answer. */
+/** The sections of one answer. */
 async function* answered(
   connection: Connection,
   { after, slot }: Position,
@@ -143,7 +149,7 @@ async function* answered(
     let isFirst = true;
     for await (const payload of framesOf(body)) {
       clearTimeout(timer);
-      yield { payload, part: decodePart(payload, isFirst), total };
+      yield { payload, section: decodeSection(payload, isFirst), total };
       isFirst = false;
       timer = listen();
     }

@@ -3,7 +3,7 @@ import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
 import { contentsOf } from "../../src/core/backup/contents.ts";
 import { theEnd } from "../../src/core/backup/moment.ts";
-import { partsOf } from "../../src/core/backup/parts.ts";
+import { sectionsOf } from "../../src/core/backup/sections.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { serveOwn } from "../../src/worker/own-client.ts";
@@ -28,7 +28,7 @@ const keys = async (): Promise<readonly string[]> => (await bucket.list()).objec
 async function tailsIn(key: string): Promise<Readonly<Record<string, number>>> {
   const object = await bucket.get(key);
   if (object === null) throw new Error(`there is no ${key}`);
-  const { logs } = await contentsOf(partsOf(object.body), theEnd);
+  const { logs } = await contentsOf(sectionsOf(object.body), theEnd);
   return Object.fromEntries(logs.map(({ name, tail }) => [name, tail]));
 }
 

@@ -29,9 +29,9 @@ import {
   type LogRow,
   type Loss,
   logRowsOf,
-  type Part,
+  type Section,
   type WholeShard,
-} from "./parts.ts";
+} from "./sections.ts";
 
 /** The contents of a backup at a moment, without the records. */
 export interface Contents {
@@ -58,24 +58,24 @@ export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
  * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
  * records or snapshots.
  */
-export async function contentsOf(parts: AsyncIterable<Part>, until: Moment): Promise<Contents> {
+export async function contentsOf(sections: AsyncIterable<Section>, until: Moment): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();
   const shards = new Map<string, WholeShard>();
   const losses: (Loss & { shard: string })[] = [];
   let head: Head | null = null;
-  for await (const part of parts) {
-    if (part.kind === "head") head = part;
+  for await (const section of sections) {
+    if (section.kind === "head") head = section;
     if (head === null) break;
     // The last file says which shards there are.
-    if (part.kind === "head" && firstSlotOf(part.shard) === 0) shards.clear();
-    if (part.kind === "end") shards.set(head.shard, { head, end: part });
-    if (part.kind === "loss") losses.push({ ...part, shard: head.shard });
-    for (const row of logRowsOf(part)) {
+    if (section.kind === "head" && firstSlotOf(section.shard) === 0) shards.clear();
+    if (section.kind === "end") shards.set(head.shard, { head, end: section });
+    if (section.kind === "loss") losses.push({ ...section, shard: head.shard });
+    for (const row of logRowsOf(section)) {
       const key = logKey(head.shard, row.log);
       const incarnation = incarnations.get(key) ?? new Incarnation(head.shard, row.log);
       incarnations.set(key, incarnation);
       const late = isLate(row.entry, row.index, until);
-      if (part.kind === "archived") incarnation.addArchived(row, late);
+      if (section.kind === "archived") incarnation.addArchived(row, late);
       else incarnation.add(row, late);
     }
   }
@@ -119,7 +119,7 @@ const secondNameOf = ({ name, shard, id }: FoundLog): string =>
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 
 /**
- * The newest incarnation of each name. The parts of a backup are read at different times, so the first parts may have rows of earlier
+ * The newest incarnation of each name. The sections of a backup are read at different times, so the first sections may have rows of earlier
  * incarnations.
  */
 function newestOf(incarnations: Iterable<Incarnation>, shards: Shards): Map<string, Incarnation> {

@@ -20,7 +20,7 @@ export class BackupError extends Error {
 /** The payload's length and a checksum, 4 bytes each, big-endian. */
 const headBytes = 8;
 
-/** The largest payload, bytes. No part is this large. The limit keeps a reader from waiting if a length is damaged. */
+/** The largest payload, bytes. No section is this large. The limit keeps a reader from waiting if a length is damaged. */
 const payloadBytesMax = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */

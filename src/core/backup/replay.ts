@@ -15,7 +15,7 @@ import {
 import { logKey, type Selection, type Source, type Target } from "./contents.ts";
 import { BackupError } from "./frames.ts";
 import { isLate, type Moment } from "./moment.ts";
-import { type LogRow, logRowsOf, type Part } from "./parts.ts";
+import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
 export interface ReplayOptions {
   /** As in `Restored`. */
@@ -34,7 +34,7 @@ export interface ReplayOptions {
  * because finishing a source may remove records that its forks need.
  */
 export async function* stepsOf(
-  read: () => AsyncIterable<Part>,
+  read: () => AsyncIterable<Section>,
   selection: Selection,
   options: ReplayOptions,
 ): AsyncGenerator<RestoreCommand> {
@@ -54,13 +54,13 @@ export async function* stepsOf(
 
 /** Reads a backup once, and gives the steps for each of its rows. */
 async function* pass(
-  parts: AsyncIterable<Part>,
+  sections: AsyncIterable<Section>,
   stepsFor: (shard: string, row: LogRow) => Iterable<RestoreCommand>,
 ): AsyncGenerator<RestoreCommand> {
   let shard = "";
-  for await (const part of parts) {
-    if (part.kind === "head") shard = part.shard;
-    for (const row of logRowsOf(part)) yield* stepsFor(shard, row);
+  for await (const section of sections) {
+    if (section.kind === "head") shard = section.shard;
+    for (const row of logRowsOf(section)) yield* stepsFor(shard, row);
   }
 }
 

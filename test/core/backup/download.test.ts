@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
-import { type End, encodePart, type Head, type Part } from "../../../src/core/backup/parts.ts";
+import { type End, encodeSection, type Head, type Section } from "../../../src/core/backup/sections.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 
@@ -18,18 +18,18 @@ afterEach(() => {
 });
 
 const head = (since = 1): Head => ({ kind: "head", shard: "main", since });
-const rows = (after: number, upTo: number): Part => {
+const rows = (after: number, upTo: number): Section => {
   return { kind: "rows", after: toIndex(after), upTo: toIndex(upTo), entries: [] };
 };
 const end: End = { kind: "end", index: toIndex(2), at: 5, slots: { from: 0, until: 0x1_0000 } };
 
 /** A cluster that gives these answers, one after the other. `asked` gets where each was to begin. */
-function clusterOf(answers: readonly (readonly Part[] | Response)[], asked: string[]): Connection {
+function clusterOf(answers: readonly (readonly Section[] | Response)[], asked: string[]): Connection {
   const left = answers.values();
   const fetch = (url: string): Response => {
     asked.push(new URL(url).searchParams.get("after") ?? "");
     const { value: answer = [] } = left.next();
-    return answer instanceof Response ? answer : new Response(new Blob(answer.map(encodePart)));
+    return answer instanceof Response ? answer : new Response(new Blob(answer.map(encodeSection)));
   };
   return new Connection({ url: "http://cluster.localhost", fetch });
 }
@@ -55,7 +55,7 @@ function isOpen(path: string): boolean {
   return held.some((one) => one?.dev === dev && one.ino === ino);
 }
 
-test("a backup of several answers goes on after the last part, also in another run", async () => {
+test("a backup of several answers goes on after the last section, also in another run", async () => {
   const asked: string[] = [];
   const lost = clusterOf([[head(), rows(0, 1)], forbidden()], asked);
   await expect(download(lost, await open())).rejects.toThrow();
@@ -100,9 +100,9 @@ test("a backup does not go on with a cluster that ends before it", async () => {
 });
 
 test("archived records without the rows after them come again", async () => {
-  const archived: Part = { kind: "archived", entries: [] };
-  const whole = [head(), rows(0, 1)].map(encodePart);
-  writeFileSync(join(directory, "file"), Buffer.concat([...whole, encodePart(archived)]));
+  const archived: Section = { kind: "archived", entries: [] };
+  const whole = [head(), rows(0, 1)].map(encodeSection);
+  writeFileSync(join(directory, "file"), Buffer.concat([...whole, encodeSection(archived)]));
   const file = await open();
   expect(file.position.after).toBe(1);
   expect(readFileSync(join(directory, "file"))).toEqual(Buffer.concat(whole));
@@ -119,7 +119,7 @@ test("a file that is no backup is left alone", async () => {
 
 test("a file that can't continue the earlier backup is closed again", async () => {
   const path = join(directory, "file");
-  writeFileSync(path, encodePart(head(2)));
+  writeFileSync(path, encodeSection(head(2)));
   await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
   await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
 });
@@ -152,19 +152,19 @@ test("a backup does not go on with a shard of another cluster", async () => {
 
 test("a file that ends with a whole shard does not go on with another cluster of the same name", async () => {
   const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
-  writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodePart)));
+  writeFileSync(join(directory, "file"), Buffer.concat(half.map(encodeSection)));
   const asked: string[] = [];
   await expect(download(clusterOf([[head(2)]], asked), await open())).rejects.toThrow("another backup");
   expect(asked).toEqual(["2"]);
 });
 
 test("a first backup goes on if its connection breaks", async () => {
-  const parts = [head(), rows(0, 1)].values();
+  const sections = [head(), rows(0, 1)].values();
   const cut = new ReadableStream({
     pull(controller) {
-      const { value: part } = parts.next();
-      if (part === undefined) controller.error(new TypeError("terminated"));
-      else controller.enqueue(encodePart(part));
+      const { value: section } = sections.next();
+      if (section === undefined) controller.error(new TypeError("terminated"));
+      else controller.enqueue(encodeSection(section));
     },
   });
   const cluster = clusterOf([new Response(cut), [head(), rows(1, 2), end]], []);

@@ -6,12 +6,12 @@ import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { allLogs, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
 import { theEnd } from "../../../src/core/backup/moment.ts";
-import type { WholeShard } from "../../../src/core/backup/parts.ts";
 import { stepsOf } from "../../../src/core/backup/replay.ts";
+import type { WholeShard } from "../../../src/core/backup/sections.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
-import { partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { Harness } from "../../worker/api/harness.ts";
 
@@ -54,11 +54,11 @@ export async function stepsIn(
   paths: readonly string[],
   log?: string,
 ): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await contentsOf(partsIn(paths), theEnd);
+  const contents = await contentsOf(sectionsIn(paths), theEnd);
   const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
   const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
-  return stepsOf(() => partsIn(paths), selection, options);
+  return stepsOf(() => sectionsIn(paths), selection, options);
 }
 
 export async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {

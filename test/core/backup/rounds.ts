@@ -1,7 +1,7 @@
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
 import { type Moment, theEnd } from "../../../src/core/backup/moment.ts";
-import { partsOf } from "../../../src/core/backup/parts.ts";
 import { type ReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
+import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { firstSlotsOf } from "../../../src/core/log/slot.ts";
@@ -15,7 +15,7 @@ import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
 import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
 import type { SmallArchive } from "./small-archive.ts";
 
-/** Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each part. */
+/** Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each section. */
 export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,
@@ -38,14 +38,14 @@ export async function backUp(
   };
   const source = new BackupSource(() => ({ api, shard }) as unknown as RequestContext);
   const first = await source.firstAfter(after);
-  const parts: Uint8Array[] = [];
-  for await (const part of source.partsAfter(after, first, { since: 1 })) parts.push(part);
-  return parts;
+  const sections: Uint8Array[] = [];
+  for await (const section of source.sectionsAfter(after, first, { since: 1 })) sections.push(section);
+  return sections;
 }
 
 /** Bytes in pieces of this size. */
-export async function* inPieces(parts: readonly Uint8Array[], size = 1_000): AsyncGenerator<Uint8Array> {
-  const whole = Buffer.concat(parts);
+export async function* inPieces(sections: readonly Uint8Array[], size = 1_000): AsyncGenerator<Uint8Array> {
+  const whole = Buffer.concat(sections);
   for (let at = 0; at < whole.length; at += size) yield whole.subarray(at, at + size);
 }
 
@@ -56,10 +56,10 @@ export async function stepsFrom(
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
   const until: Moment = options.until ?? theEnd;
-  const contents = await contentsOf(partsOf(inPieces(file)), until);
+  const contents = await contentsOf(sectionsOf(inPieces(file)), until);
   const all = { from: "file", until, keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
-  for await (const step of stepsOf(() => partsOf(inPieces(file)), select(contents), all)) steps.push(step);
+  for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all)) steps.push(step);
   return steps;
 }
 

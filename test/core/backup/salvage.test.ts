@@ -8,8 +8,8 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
-import { partsIn } from "../../../src/tools/cli/backup/parts-in.ts";
 import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { options } from "../../node/leader.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { appendTo, persist } from "../../node/storage/fixture.ts";
@@ -212,7 +212,7 @@ describe("a salvage of one shard", () => {
     expect(text).toContain(`${high} has an unreadable row`);
     expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
     expect(text).not.toContain(low);
-    const before = await contentsOf(partsIn([path]), {
+    const before = await contentsOf(sectionsIn([path]), {
       ...theEnd,
       index: (shards[0]?.losses[0]?.at ?? 0) - 1,
     });

@@ -9,7 +9,7 @@ import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { partsIn, shardsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { sectionsIn, shardsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { Program } from "../../tools/cli/program.ts";
@@ -63,7 +63,7 @@ test.each([
 ])("a backup of %i shards is restored into %i, and twice as once", async (from, to) => {
   const original = await lived(from);
   const file = await backedUp(original);
-  const contents = await contentsOf(partsIn([file]), theEnd);
+  const contents = await contentsOf(sectionsIn([file]), theEnd);
   expect(contents.shards).toHaveLength(from);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
@@ -106,7 +106,7 @@ test("archived records come from the archive of their own shard", async () => {
     return archive;
   });
   const file = await fileOfShards(archives);
-  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([file]), theEnd);
   expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
   const copy = await restore(clusterWith(4), [file]);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
@@ -125,7 +125,7 @@ test.each([
     run(storage, made, { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(partsIn([await fileOfShards(archives)]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]), theEnd);
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
 });
 
@@ -135,7 +135,7 @@ test("of forks with one name in other shards than the name's, the newest keeps i
     run(storage, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(partsIn([await fileOfShards(archives)]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]), theEnd);
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
@@ -145,7 +145,7 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
   const file = await fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
-  const { logs } = await contentsOf(partsIn([file]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([file]), theEnd);
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
 
@@ -185,25 +185,25 @@ describe("a log that another log of its name hides", () => {
   });
 
   test("keeps its name at a moment before the other log was made", async () => {
-    const { logs } = await contentsOf(partsIn([await fileWith(a)]), { ...theEnd, time: 1_500 });
+    const { logs } = await contentsOf(sectionsIn([await fileWith(a)]), { ...theEnd, time: 1_500 });
     expect(logs.map(({ name }) => name)).toEqual([gone, a, deep]);
   });
 });
 
 describe("a backup of several shards", () => {
-  test("is not whole after any of its parts but the last, and goes on from each", async () => {
+  test("is not whole after any of its sections but the last, and goes on from each", async () => {
     const original = await lived(4);
     const path = await backedUp(original);
-    const { logs } = await contentsOf(partsIn([path]), theEnd);
-    const parts: Uint8Array[] = [];
-    for await (const payload of framesOf(inPieces([readFileSync(path)]))) parts.push(frame(payload));
-    expect(parts).toHaveLength(12);
-    for (let count = 1; count < parts.length; count += 1) {
-      const cut = fileOf(Buffer.concat(parts.slice(0, count)));
+    const { logs } = await contentsOf(sectionsIn([path]), theEnd);
+    const sections: Uint8Array[] = [];
+    for await (const payload of framesOf(inPieces([readFileSync(path)]))) sections.push(frame(payload));
+    expect(sections).toHaveLength(12);
+    for (let count = 1; count < sections.length; count += 1) {
+      const cut = fileOf(Buffer.concat(sections.slice(0, count)));
       await expect(shardsIn(cut)).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, [], cut);
-      expect((await contentsOf(partsIn([cut]), theEnd)).logs).toEqual(logs);
+      expect((await contentsOf(sectionsIn([cut]), theEnd)).logs).toEqual(logs);
       const read = original.nodes.asked.filter(
         ({ request }) => request.kind === "query" && request.query.kind === "rows",
       );

@@ -8,7 +8,7 @@ import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
-import { partsIn, shardsIn } from "../../../src/tools/cli/backup/parts-in.ts";
+import { sectionsIn, shardsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import type { Harness } from "../../worker/api/harness.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
@@ -49,7 +49,7 @@ async function seen(api: Harness): Promise<unknown> {
 }
 
 async function expectWhole(api: Harness, files: readonly string[], shards: readonly string[]): Promise<void> {
-  const contents = await contentsOf(partsIn(files), theEnd);
+  const contents = await contentsOf(sectionsIn(files), theEnd);
   expect(contents.shards.map(({ head }) => head.shard)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
@@ -84,7 +84,7 @@ describe("a backup", () => {
     const file = await backedUp(api);
     await expectWhole(api, [file], ["main", "main~4", "main~8"]);
     expect(await dataOf(await restore(clusterWith(1), [file], ofHigh), "copy")).toEqual([high, ofHigh]);
-    const { logs, limits } = await contentsOf(partsIn([file]), { ...theEnd, index: appended.index });
+    const { logs, limits } = await contentsOf(sectionsIn([file]), { ...theEnd, index: appended.index });
     expect(logs.find(({ name }) => name === high)).toMatchObject({
       shard: "main~8",
       tail: 2,
@@ -102,7 +102,7 @@ describe("a backup", () => {
     cluster.split();
     for (const name of sides) await done(cluster.api.appendRecords(name, { data: name }));
     const files = [await backedUp(cluster.api)];
-    const { logs } = await contentsOf(partsIn(files), theEnd);
+    const { logs } = await contentsOf(sectionsIn(files), theEnd);
     expect(logs.map(({ shard }) => shard)).toEqual(["main", "main~8001"]);
     const restored = await restore(clusterWith(2), files);
     for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
@@ -116,12 +116,12 @@ describe("a backup", () => {
 
   test("that was cut off goes on after a split", async () => {
     const cluster = await lived();
-    const parts: Uint8Array[] = [];
+    const sections: Uint8Array[] = [];
     for await (const payload of framesOf(inPieces([readFileSync(await backedUp(cluster.api))])))
-      parts.push(frame(payload));
+      sections.push(frame(payload));
     cluster.split();
     await done(cluster.api.appendRecords(ofHigh, { data: "after" }));
-    const file = await backedUp(cluster.api, [], fileOf(Buffer.concat(parts.slice(0, -1))));
+    const file = await backedUp(cluster.api, [], fileOf(Buffer.concat(sections.slice(0, -1))));
     await expectWhole(cluster.api, [file], ["main", "main~8"]);
   });
 
@@ -146,7 +146,10 @@ describe("a backup", () => {
     cluster.split();
     for (const id of [1, 2, 3]) cluster.fleet.host(`main~8/${id}`).setBack(900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
-    const { logs } = await contentsOf(partsIn([monday, await backedUp(api, await shardsIn(monday))]), theEnd);
+    const { logs } = await contentsOf(
+      sectionsIn([monday, await backedUp(api, await shardsIn(monday))]),
+      theEnd,
+    );
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);
   });
 
@@ -171,7 +174,7 @@ describe("a backup", () => {
       cluster.ask("main~8/1", { kind: "command", command: { kind: "delete", name: high } });
       cluster.bucket.objects.clear();
     });
-    const { logs } = await contentsOf(partsIn([await backedUp(cluster.api)]), theEnd);
+    const { logs } = await contentsOf(sectionsIn([await backedUp(cluster.api)]), theEnd);
     expect(logs).toMatchObject([{ name: high, shard: "main~8", deleted: true }]);
   });
 
@@ -181,7 +184,7 @@ describe("a backup", () => {
     await done(cluster.api.send("DELETE", `/v1/logs/${ofHigh}`));
     await done(cluster.api.send("PUT", `/v1/logs/${ofHigh}`));
     const stateIn = async (file: string) =>
-      (await contentsOf(partsIn([file]), theEnd)).logs.find(({ name }) => name === ofHigh);
+      (await contentsOf(sectionsIn([file]), theEnd)).logs.find(({ name }) => name === ofHigh);
     const file = await backedUp(cluster.api);
     expect(await stateIn(file)).toMatchObject({ shard: "main~8", state: { slot: slotOf(high) } });
     const copy = await stateIn(await backedUp(await restore(clusterWith(2), [file])));

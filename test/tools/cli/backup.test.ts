@@ -138,7 +138,7 @@ describe("a backup", () => {
     expect(await copy.log("first").append({ data: "new" })).toMatchObject({ start: tail });
   });
 
-  test("goes on after its last whole part, and never replaces a file", async () => {
+  test("goes on after its last whole section, and never replaces a file", async () => {
     const whole = path("whole");
     await run("backup", whole);
     if (process.platform !== "win32") expect(statSync(whole).mode & 0o077).toBe(0);

@@ -5,24 +5,29 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { encodePart, type Part } from "../../../src/core/backup/parts.ts";
+import { encodeSection, type Section } from "../../../src/core/backup/sections.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { Program } from "./program.ts";
 
-const head = (lastTerm: number): Part => ({
+const head = (lastTerm: number): Section => ({
   kind: "head",
   shard: "main",
   since: 0,
   salvagedFrom: { node: 3, lastTerm },
 });
-const rows = (upTo: number): Part => ({ kind: "rows", after: toIndex(0), upTo: toIndex(upTo), entries: [] });
-const end: Part = { kind: "end", index: toIndex(4), at: 5, slots: { from: 0, until: 0x1_0000 } };
+const rows = (upTo: number): Section => ({
+  kind: "rows",
+  after: toIndex(0),
+  upTo: toIndex(upTo),
+  entries: [],
+});
+const end: Section = { kind: "end", index: toIndex(4), at: 5, slots: { from: 0, until: 0x1_0000 } };
 
 /** Salvages from a server that gives these answers, one after the other. */
-async function salvageFrom(answers: (readonly Part[])[]) {
+async function salvageFrom(answers: (readonly Section[])[]) {
   const directory = mkdtempSync(join(tmpdir(), "timberline-salvage-"));
   const server = createServer((_, response) =>
-    response.end(Buffer.concat((answers.shift() ?? []).map(encodePart))),
+    response.end(Buffer.concat((answers.shift() ?? []).map(encodeSection))),
   );
   onTestFinished(() => {
     server.close();

@@ -5,15 +5,15 @@ import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf, lacksMajority } from "../../../client/wording/health.ts";
 import { size } from "../../../client/wording/text.ts";
 import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
-import { decodePart, type Part, Position, type WholeShard } from "../../../core/backup/parts.ts";
+import { decodeSection, Position, type Section, type WholeShard } from "../../../core/backup/sections.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { connect, glanceAt, type Target } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
-import { momentOf, shardsIn, timeOf } from "./parts-in.ts";
 import { type Report, reportOn } from "./salvage.ts";
+import { momentOf, shardsIn, timeOf } from "./sections-in.ts";
 
 export interface BackupOptions {
   /** An earlier backup: only what came after it is written. */
@@ -117,13 +117,13 @@ export class BackupFile implements Destination {
     this.position = new Position(earlier);
   }
 
-  /** Opens a file to go on after its last whole part, or begins a new one. Throws `Failure` if the file is not a backup. */
+  /** Opens a file to go on after its last whole section, or begins a new one. Throws `Failure` if the file is not a backup. */
   static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
     const file = new BackupFile(handle, earlier);
     try {
-      const length = await file.#readWholeParts(path);
+      const length = await file.#readWholeSections(path);
       if (length === 0 && (await handle.stat()).size > 0)
         throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
       await handle.truncate(length);
@@ -134,26 +134,26 @@ export class BackupFile implements Destination {
     }
   }
 
-  /** Reads the parts that an earlier run has written. Returns their length, bytes. */
-  async #readWholeParts(path: string): Promise<number> {
+  /** Reads the sections that an earlier run has written. Returns their length, bytes. */
+  async #readWholeSections(path: string): Promise<number> {
     const { position } = this;
     let [length, read] = [0, 0];
-    let end: Part | null = null;
+    let end: Section | null = null;
     try {
       for await (const payload of framesOf(createReadStream(path))) {
-        const part = decodePart(payload, position.isEmpty);
+        const section = decodeSection(payload, position.isEmpty);
         if (end !== null) {
           position.pass(end);
           length = read;
         }
-        if (!position.isNext(part)) break;
-        if (part.kind === "head" && !position.continuesEarlier(part)) throw new Failure(otherCluster);
+        if (!position.isNext(section)) break;
+        if (section.kind === "head" && !position.continuesEarlier(section)) throw new Failure(otherCluster);
         // An end at the end of the file is asked for again, so that its shard confirms that this is the same cluster.
-        end = part.kind === "end" ? part : null;
-        if (end === null) position.pass(part);
+        end = section.kind === "end" ? section : null;
+        if (end === null) position.pass(section);
         read += frame(payload).length;
-        // Archived parts belong to the rows that follow them. If those rows are missing, the server sends the parts again.
-        if (part.kind === "head" || part.kind === "rows") length = read;
+        // Archived sections belong to the rows that follow them. If those rows are missing, the server sends the sections again.
+        if (section.kind === "head" || section.kind === "rows") length = read;
       }
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;

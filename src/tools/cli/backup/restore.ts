@@ -19,7 +19,7 @@ import { connect } from "../connect.ts";
 import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
 import { assertLasting } from "../files/inputs.ts";
 import { answer, resumable, withProgress } from "../output.ts";
-import { momentOf, partsIn, timeOf } from "./parts-in.ts";
+import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
 
 export interface RestoreOptions {
@@ -38,7 +38,7 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   if (subscriptions && log !== undefined)
     throw misuse("--subscriptions is for the whole cluster, and not for --log.");
   for (const path of paths) await assertLasting(path);
-  const contents = await contentsOf(partsIn(paths), until);
+  const contents = await contentsOf(sectionsIn(paths), until);
   if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
     throw misuse("Each shard of this backup has its own indexes. Give --until a time, or name a --log.");
   const files = paths.join(" with ");
@@ -55,7 +55,7 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(client.timberline, from, wanted, as ?? null);
-  const steps = stepsOf(() => partsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
+  const steps = stepsOf(() => sectionsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
   await resumable(async () => {
     await withProgress("Restoring", (progress) =>
       sendSteps(client.connection, steps, progress, found.records),

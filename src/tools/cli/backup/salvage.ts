@@ -1,12 +1,12 @@
 import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
 import { theEnd } from "../../../core/backup/moment.ts";
-import type { Loss, WholeShard } from "../../../core/backup/parts.ts";
+import type { Loss, WholeShard } from "../../../core/backup/sections.ts";
 import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
-import { partsIn } from "./parts-in.ts";
+import { sectionsIn } from "./sections-in.ts";
 
 /** What a salvaged file has and lacks: as facts for its JSON, and as a text. */
 export async function reportOn(path: string) {
-  const contents = await contentsOf(partsIn([path]), theEnd);
+  const contents = await contentsOf(sectionsIn([path]), theEnd);
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))

@@ -1,4 +1,4 @@
-import { encodePart, type Head, type Part } from "../../../core/backup/parts.ts";
+import { encodeSection, type Head, type Section } from "../../../core/backup/sections.ts";
 import { decodeLogEntry } from "../../../core/log/entry-codec.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
 import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
@@ -11,8 +11,8 @@ import {
   type RequestContext,
 } from "../../../routing/context.ts";
 
-/** The most rows of one part. */
-export const partLimits = { bytesMax: 1_048_576, countMax: 5_000 };
+/** The most rows of one section. */
+export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
 
 /**
  * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was begun is still read
@@ -24,7 +24,7 @@ const queriesMax = 900;
 export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
 
 /**
- * Reads the parts of one shard from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
+ * Reads the sections of one shard from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
  * has replaced. The shard is complete once a page reaches its node's commit index. No page may come from a node that is behind
  * the node of the previous page.
  */
@@ -49,33 +49,33 @@ export class BackupSource {
 
   protected rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
     this.queries += 1;
-    return askShard(this.context(), { kind: "rows", after, ...partLimits }, consistency);
+    return askShard(this.context(), { kind: "rows", after, ...sectionLimits }, consistency);
   }
 
-  /** The parts after an index. `first` has the next rows. Ends early if it takes too many queries. */
-  async *partsAfter(
+  /** The sections after an index. `first` has the next rows. Ends early if it takes too many queries. */
+  async *sectionsAfter(
     after: Index,
     first: RowsPage,
     head: Pick<Head, "since" | "salvagedFrom">,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    yield encodePart({ kind: "head", shard: this.context().shard.name, ...head });
+    yield encodeSection({ kind: "head", shard: this.context().shard.name, ...head });
     let reached = after;
     let page = first;
     for (;;) {
-      for await (const part of this.partsOf(page, reached)) {
-        yield encodePart(part);
-        if (part.kind === "rows") reached = part.upTo;
-        if (part.kind === "rows" && reached < page.index && this.queries >= queriesMax) return;
+      for await (const section of this.sectionsOf(page, reached)) {
+        yield encodeSection(section);
+        if (section.kind === "rows") reached = section.upTo;
+        if (section.kind === "rows" && reached < page.index && this.queries >= queriesMax) return;
       }
       const endMin = Math.max(page.index, this.endMin);
       if (reached === endMin) break;
       page = await this.rowsAfter(reached, notOlderThan(endMin));
     }
-    for await (const part of this.ending(page)) yield encodePart(part);
+    for await (const section of this.ending(page)) yield encodeSection(section);
   }
 
-  /** The parts after the last page. */
-  protected async *ending({ index, result: { slots } }: RowsPage): AsyncGenerator<Part, void, undefined> {
+  /** The sections after the last page. */
+  protected async *ending({ index, result: { slots } }: RowsPage): AsyncGenerator<Section, void> {
     yield { kind: "end", index, at: this.context().api.world.now(), slots };
   }
 
@@ -83,7 +83,7 @@ export class BackupSource {
    * A page of rows. The records of a segment come just before its row. So a backup with the row always has the records too, and a
    * fork's records come after the rows of its source.
    */
-  protected async *partsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
+  protected async *sectionsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Section, void> {
     const { entries, upTo, isArchived } = result;
     let [reached, begin] = [after, 0];
     for (const [at, entry] of entries.entries()) {
@@ -100,14 +100,11 @@ export class BackupSource {
   }
 
   /** The records of a segment. `index` is that of the page with its row. */
-  protected async *archived(
-    { log, segment }: ArchiveEntry,
-    index: Index,
-  ): AsyncGenerator<Part, void, undefined> {
+  protected async *archived({ log, segment }: ArchiveEntry, index: Index): AsyncGenerator<Section, void> {
     const { from, until } = segment;
     for (let next = from; next < until; ) {
       this.queries += 1;
-      const query = { kind: "archived", log, from: next, until, bytesMax: partLimits.bytesMax } as const;
+      const query = { kind: "archived", log, from: next, until, bytesMax: sectionLimits.bytesMax } as const;
       const answer = await askShard(this.context(), query, notOlderThan(index));
       const { result } = answer;
       this.endMin = Math.max(this.endMin, answer.index);

@@ -19,7 +19,7 @@ const backupType = "application/vnd.timberline.backup";
 
 const backupQuery = queryWith({
   after: naturalParameter().default(0).openapi({
-    description: "Continues a backup that was cut off. Give the last index of its last whole part.",
+    description: "Continues a backup that was cut off. Give the last index of its last whole section.",
     default: 0,
   }),
   ...shardQuery,
@@ -33,7 +33,7 @@ const backupQuery = queryWith({
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup has all that the cluster holds at one index, in parts with checksums. It is whole if it has its last part, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several shards, an answer has one shard, and the backup is all shards in their order: each begins at the slot where the one before it ends.",
+    "A backup has all that the cluster holds at one index, in sections with checksums. It is whole if it has its last section, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several shards, an answer has one shard, and the backup is all shards in their order: each begins at the slot where the one before it ends.",
   allows: "admin",
   problems: ["shard-not-found"],
   query: backupQuery,
@@ -57,7 +57,7 @@ export const backupCluster = route({
       source instanceof SalvageSource
         ? { since: 0, salvagedFrom: source.from }
         : { since: await firstBackupAt(inShard()) };
-    return c.body(streamOf(source.partsAfter(after, first, head)), 200, {
+    return c.body(streamOf(source.sectionsAfter(after, first, head)), 200, {
       "Content-Type": backupType,
       "Cache-Control": "no-store",
       "Timberline-Index": String(first.index),

@@ -1,4 +1,4 @@
-import type { Loss, Part, SalvagedFrom } from "../../../core/backup/parts.ts";
+import type { Loss, SalvagedFrom, Section } from "../../../core/backup/sections.ts";
 import { nameOf } from "../../../core/log/archive.ts";
 import { firstSlotsOf, type Slots } from "../../../core/log/slot.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
@@ -9,11 +9,11 @@ import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { type Freshness, newest } from "../../../routing/context.ts";
-import { BackupSource, partLimits, type RowsPage } from "./backup-source.ts";
+import { BackupSource, type RowsPage, sectionLimits } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
- * Reads the parts of one shard for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
+ * Reads the sections of one shard for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
  *
  * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation could spoil the rows that
  * were read. A truncation changes the log's last term, so each page must have the last term of the first one.
@@ -63,7 +63,7 @@ export class SalvageSource extends BackupSource {
     }
     if (this.#survivor !== null) {
       this.#node = this.#survivor.identity.id;
-      this.#last = await this.#ask({ kind: "salvage", after, ...partLimits });
+      this.#last = await this.#ask({ kind: "salvage", after, ...sectionLimits });
       if (this.#last.lastTerm !== this.#survivor.lastTerm) throw this.#changed();
       this.#last = await this.#completed(this.#last);
     }
@@ -102,18 +102,18 @@ export class SalvageSource extends BackupSource {
     return api.router.toNode(call, shard, node, request);
   }
 
-  protected override async *partsOf(page: RowsPage, after: Index): AsyncGenerator<Part, void, undefined> {
+  protected override async *sectionsOf(page: RowsPage, after: Index): AsyncGenerator<Section, void> {
     const damaged = this.#last?.damaged;
     // A download goes on after its last rows, so the loss must come before them.
     if (damaged) yield { kind: "loss", cause: "damaged-row", at: damaged.index, log: damaged.log };
-    yield* super.partsOf(page, after);
+    yield* super.sectionsOf(page, after);
   }
 
   /** A segment may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless the trim follows. */
   protected override async *archived(
     { log, segment }: ArchiveEntry,
     index: Index,
-  ): AsyncGenerator<Part, void, undefined> {
+  ): AsyncGenerator<Section, void> {
     let offset = 0;
     let isWhole = true;
     for (const block of segment.blocks) {
@@ -126,7 +126,7 @@ export class SalvageSource extends BackupSource {
     if (!isWhole && this.#isLed) this.endMin = (await this.rowsAfter(index, newest)).index;
   }
 
-  protected override async *ending(page: RowsPage): AsyncGenerator<Part, void, undefined> {
+  protected override async *ending(page: RowsPage): AsyncGenerator<Section, void> {
     const { slots } = page.result;
     const until = await (this.#isLed ? this.#endWithLeader(page) : this.#endWithoutLeader());
     const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, log: null });

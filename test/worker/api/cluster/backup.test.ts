@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { type Part, partsOf } from "../../../../src/core/backup/parts.ts";
+import { type Section, sectionsOf } from "../../../../src/core/backup/sections.ts";
 import { pack } from "../../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../../src/core/log/records.ts";
 import { archiveByDefault, keepAll } from "../../../../src/core/log/state.ts";
@@ -12,19 +12,19 @@ beforeEach(async () => {
   await api.appendRecords("a", { data: "x" });
 });
 
-async function backup(query = ""): Promise<readonly Part[]> {
+async function backup(query = ""): Promise<readonly Section[]> {
   const response = await api.request("GET", `/v1/cluster/backup${query}`);
   expect(response.status).toBe(200);
-  return partsIn(response);
+  return sectionsIn(response);
 }
 
-async function partsIn(response: Response): Promise<readonly Part[]> {
-  const parts: Part[] = [];
+async function sectionsIn(response: Response): Promise<readonly Section[]> {
+  const sections: Section[] = [];
   async function* body(): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(await response.arrayBuffer());
   }
-  for await (const part of partsOf(body())) parts.push(part);
-  return parts;
+  for await (const section of sectionsOf(body())) sections.push(section);
+  return sections;
 }
 
 describe("a backup", () => {
@@ -44,7 +44,7 @@ describe("a backup", () => {
     other.nodes.clock = api.nodes.clock;
     await other.send("PUT", "/v1/logs/a");
     const answer = await other.request("GET", "/v1/cluster/backup");
-    expect((await partsIn(answer))[0]).not.toEqual(head);
+    expect((await sectionsIn(answer))[0]).not.toEqual(head);
   });
 
   test("can be made of a cluster that is full", async () => {

@@ -1,23 +1,23 @@
 import { createReadStream } from "node:fs";
 import { time } from "../../../client/wording/text.ts";
 import { BackupError } from "../../../core/backup/frames.ts";
-import { type Part, Position, partsOf, type WholeShard } from "../../../core/backup/parts.ts";
+import { Position, type Section, sectionsOf, type WholeShard } from "../../../core/backup/sections.ts";
 import { Failure } from "../failure.ts";
 
 /**
- * The parts of a backup, which may be in several files: in each file, each shard continues where it ends in the previous file. All
+ * The sections of a backup, which may be in several files: in each file, each shard continues where it ends in the previous file. All
  * files must be complete. Throws `Failure`, which names the file.
  */
-export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
+export async function* sectionsIn(paths: readonly string[]): AsyncGenerator<Section> {
   let earlier: readonly WholeShard[] = [];
   for (const path of paths) {
     const position: Position = new Position(earlier);
-    for await (const part of partsOfFile(path, position)) {
-      if (part.kind === "head" && !position.continuesEarlier(part))
+    for await (const section of sectionsOfFile(path, position)) {
+      if (section.kind === "head" && !position.continuesEarlier(section))
         throw new Failure(
           `${path} does not continue the file before it: one is a salvage, or of another cluster.`,
         );
-      yield part;
+      yield section;
     }
     earlier = position.shards;
   }
@@ -26,7 +26,7 @@ export async function* partsIn(paths: readonly string[]): AsyncGenerator<Part> {
 /** Reads a whole file. Throws `Failure`. */
 export async function shardsIn(path: string): Promise<readonly WholeShard[]> {
   const position = new Position(null);
-  for await (const _ of partsOfFile(path, position));
+  for await (const _ of sectionsOfFile(path, position));
   return position.shards;
 }
 
@@ -42,9 +42,9 @@ export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_IN
   return [...new Set([times[0], times.at(-1)])].join(" to ");
 }
 
-async function* partsOfFile(path: string, position: Position): AsyncGenerator<Part> {
+async function* sectionsOfFile(path: string, position: Position): AsyncGenerator<Section> {
   try {
-    yield* partsOf(createReadStream(path), position);
+    yield* sectionsOf(createReadStream(path), position);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     throw new Failure(`${path} can't be used. ${error.message}`);

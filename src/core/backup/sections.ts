@@ -23,10 +23,10 @@ const magic = "timberline-backup";
 /**
  * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
  * slots. A shard begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
- * range of slots. Only logs in that range count: a split leaves rows of the other half in both shards. Each part is one frame.
+ * range of slots. Only logs in that range count: a split leaves rows of the other half in both shards. Each section is one frame.
  * Indexes, and so the ids of logs, count in each shard alone.
  */
-export type Part = Head | Rows | Archived | Loss | End;
+export type Section = Head | Rows | Archived | Loss | End;
 
 export interface Head {
   readonly kind: "head";
@@ -47,7 +47,7 @@ export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readon
 const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
   typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
 
-/** Whether an answer with this head can continue the parts after an earlier head. */
+/** Whether an answer with this head can continue the sections after an earlier head. */
 export const continues = (head: Head, earlier: Head): boolean =>
   head.shard === earlier.shard &&
   head.since === earlier.since &&
@@ -95,23 +95,23 @@ export interface WholeShard {
   readonly end: End;
 }
 
-/** Encodes a part, for `partsOf` to read. */
-export function encodePart(part: Part): Uint8Array<ArrayBuffer> {
-  return frame(pack(fieldsOf(part)));
+/** Encodes a section, for `sectionsOf` to read. */
+export function encodeSection(section: Section): Uint8Array<ArrayBuffer> {
+  return frame(pack(fieldsOf(section)));
 }
 
-function fieldsOf(part: Part): readonly unknown[] {
-  switch (part.kind) {
+function fieldsOf(section: Section): readonly unknown[] {
+  switch (section.kind) {
     case "head":
-      return [magic, backupVersion, part.shard, part.since, ...fieldsOfSource(part)];
+      return [magic, backupVersion, section.shard, section.since, ...fieldsOfSource(section)];
     case "rows":
-      return ["rows", part.after, part.upTo, part.entries.map(fromEntry)];
+      return ["rows", section.after, section.upTo, section.entries.map(fromEntry)];
     case "archived":
-      return ["archived", part.entries.map(fromEntry)];
+      return ["archived", section.entries.map(fromEntry)];
     case "loss":
-      return ["loss", part.cause, part.at, part.log];
+      return ["loss", section.cause, section.at, section.log];
     case "end":
-      return ["end", part.index, part.at, part.slots.from, part.slots.until];
+      return ["end", section.index, section.at, section.slots.from, section.slots.until];
   }
 }
 
@@ -153,13 +153,13 @@ export class Position {
     return this.slot === SLOTS;
   }
 
-  /** Whether a part can come next. */
-  isNext(part: Part): boolean {
-    if (this.head === null) return part.kind === "head" && !this.isWhole && this.#isNextShard(part);
-    if (part.kind !== "rows" && part.kind !== "end") return part.kind !== "head";
-    if (part.kind === "end" && part.slots.from !== this.slot) return false;
+  /** Whether a section can come next. */
+  isNext(section: Section): boolean {
+    if (this.head === null) return section.kind === "head" && !this.isWhole && this.#isNextShard(section);
+    if (section.kind !== "rows" && section.kind !== "end") return section.kind !== "head";
+    if (section.kind === "end" && section.slots.from !== this.slot) return false;
     const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
-    return mayBeginAnywhere || this.after === (part.kind === "rows" ? part.after : part.index);
+    return mayBeginAnywhere || this.after === (section.kind === "rows" ? section.after : section.index);
   }
 
   #isNextShard(head: Head): boolean {
@@ -173,39 +173,39 @@ export class Position {
     return earlier === undefined || continues(head, earlier.head);
   }
 
-  /** Goes past the next part. */
-  pass(part: Part): void {
-    if (part.kind === "head") this.head = part;
-    if (part.kind === "rows") this.upTo = part.upTo;
-    if (part.kind !== "end" || this.head === null) return;
-    this.shards.push({ head: this.head, end: part });
+  /** Goes past the next section. */
+  pass(section: Section): void {
+    if (section.kind === "head") this.head = section;
+    if (section.kind === "rows") this.upTo = section.upTo;
+    if (section.kind !== "end" || this.head === null) return;
+    this.shards.push({ head: this.head, end: section });
     this.head = null;
     this.upTo = null;
   }
 }
 
-/** The parts of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
-export async function* partsOf(
+/** The sections of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
+export async function* sectionsOf(
   chunks: AsyncIterable<Uint8Array>,
   position = new Position(),
-): AsyncGenerator<Part> {
+): AsyncGenerator<Section> {
   for await (const payload of framesOf(chunks)) {
-    const part = decodePart(payload, position.isEmpty);
-    if (!position.isNext(part)) throw misplaced(part, position);
-    position.pass(part);
-    yield part;
+    const section = decodeSection(payload, position.isEmpty);
+    if (!position.isNext(section)) throw misplaced(section, position);
+    position.pass(section);
+    yield section;
   }
   if (!position.isWhole) throw new BackupError("cut", "Its end is missing.");
 }
 
-/** The error for a part that can't come next. */
-function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): BackupError {
-  if (part.kind === "head" && head === null && !isWhole)
+/** The error for a section that can't come next. */
+function misplaced(section: Section, { head, upTo, after, slot, isWhole }: Position): BackupError {
+  if (section.kind === "head" && head === null && !isWhole)
     return new BackupError("damaged", "It lacks a shard, or has one of another cluster.");
-  const isStart = part.kind === "rows" || (part.kind === "end" && part.slots.from === slot);
+  const isStart = section.kind === "rows" || (section.kind === "end" && section.slots.from === slot);
   if (head === null || upTo !== null || !isStart)
-    return new BackupError("damaged", "Its parts are not in their order.");
-  const from = part.kind === "rows" ? ` that ends at the index ${part.after}` : "";
+    return new BackupError("damaged", "Its sections are not in their order.");
+  const from = section.kind === "rows" ? ` that ends at the index ${section.after}` : "";
   return new BackupError(
     "other",
     after === 0
@@ -214,8 +214,8 @@ function misplaced(part: Part, { head, upTo, after, slot, isWhole }: Position): 
   );
 }
 
-/** Decodes a part. The first part must be a head. Throws `BackupError`. */
-export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
+/** Decodes a section. The first section must be a head. Throws `BackupError`. */
+export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
   try {
     const [kind, ...fields] = unpack(payload);
     if (isFirst && kind !== magic) throw new CodecError("the head is missing");
@@ -231,12 +231,12 @@ export function decodePart(payload: Uint8Array, isFirst: boolean): Part {
       case "end":
         return toEnd(fields);
       default:
-        throw new CodecError("a part is of no known kind");
+        throw new CodecError("a section is of no known kind");
     }
   } catch (cause) {
     if (!(cause instanceof CodecError)) throw cause;
     const fault = isFirst ? "foreign" : "damaged";
-    throw new BackupError(fault, isFirst ? "It is not a backup." : "A part can't be read.", { cause });
+    throw new BackupError(fault, isFirst ? "It is not a backup." : "A section can't be read.", { cause });
   }
 }
 
@@ -262,7 +262,7 @@ function toRows([after, upTo, rows]: readonly unknown[]): Rows {
     if (entry.index <= last) throw new CodecError(`row ${entry.index} is not in its place`);
     last = entry.index;
   }
-  if (last > toNatural(upTo)) throw new CodecError("a part has more rows than it says");
+  if (last > toNatural(upTo)) throw new CodecError("a section has more rows than it says");
   return { kind: "rows", after: toRaftIndex(after), upTo: toRaftIndex(upTo), entries };
 }
 
@@ -285,10 +285,10 @@ export interface LogRow {
   readonly entry: LogEntry;
 }
 
-/** The rows of a part that belong to logs. Throws `BackupError`. */
-export function logRowsOf(part: Part): readonly LogRow[] {
-  if (part.kind !== "rows" && part.kind !== "archived") return [];
-  return part.entries.filter(({ kind }) => kind === "command").map(toLogRow);
+/** The rows of a section that belong to logs. Throws `BackupError`. */
+export function logRowsOf(section: Section): readonly LogRow[] {
+  if (section.kind !== "rows" && section.kind !== "archived") return [];
+  return section.entries.filter(({ kind }) => kind === "command").map(toLogRow);
 }
 
 function toLogRow({ index, data }: Entry): LogRow {

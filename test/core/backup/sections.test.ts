@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { frame } from "../../../src/core/backup/frames.ts";
-import { encodePart, type Part, Position, partsOf } from "../../../src/core/backup/parts.ts";
+import { encodeSection, Position, type Section, sectionsOf } from "../../../src/core/backup/sections.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -11,24 +11,27 @@ import { SmallArchive } from "./small-archive.ts";
 
 const storage = begun(memoryStorage());
 run(storage, [createCommand("a"), ...Array.from({ length: 5 }, (_, fill) => appendTo("a", { fill }))]);
-const parts = await backUp(new SmallArchive(storage));
-const [head, first, second, end] = parts as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
-const whole = Buffer.concat(parts);
+const sections = await backUp(new SmallArchive(storage));
+const [head, first, second, end] = sections as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
+const whole = Buffer.concat(sections);
 
-/** How many parts can be read, and why no more. */
-async function read(bytes: Uint8Array, size = bytes.length): Promise<[parts: number, fault: string | null]> {
+/** How many sections can be read, and why no more. */
+async function read(
+  bytes: Uint8Array,
+  size = bytes.length,
+): Promise<[sections: number, fault: string | null]> {
   let count = 0;
   try {
-    for await (const _ of partsOf(inPieces([bytes], size))) count += 1;
+    for await (const _ of sectionsOf(inPieces([bytes], size))) count += 1;
     return [count, null];
   } catch (error) {
     return [count, (error as { readonly fault: string }).fault];
   }
 }
 
-async function all(read: AsyncIterable<Part>): Promise<readonly Part[]> {
-  const found: Part[] = [];
-  for await (const part of read) found.push(part);
+async function all(read: AsyncIterable<Section>): Promise<readonly Section[]> {
+  const found: Section[] = [];
+  for await (const section of read) found.push(section);
   return found;
 }
 
@@ -41,15 +44,15 @@ it("every cut is noticed", async () => {
     expect(await read(whole.subarray(0, length))).toEqual([expect.any(Number), "cut"]);
 });
 
-it("every changed byte is noticed, before the part that has it is read", async () => {
-  const ends = parts.map((_, at) => Buffer.concat(parts.slice(0, at + 1)).length);
+it("every changed byte is noticed, before the section that has it is read", async () => {
+  const ends = sections.map((_, at) => Buffer.concat(sections.slice(0, at + 1)).length);
   for (let at = 0; at < whole.length; at += 1) {
     for (const bits of [0x01, 0x80, 0xff]) {
       const changed = Buffer.from(whole);
       changed[at] = (changed[at] ?? 0) ^ bits;
       const [count, fault] = await read(changed);
       expect(fault).toMatch(/^(damaged|cut)$/);
-      expect(count).toBe(ends.findIndex((partEnd) => at < partEnd));
+      expect(count).toBe(ends.findIndex((sectionEnd) => at < sectionEnd));
     }
   }
 });
@@ -60,19 +63,19 @@ it.each([
   ["with one twice", [head, first, first, second, end]],
   ["with something after the end", [head, first, second, end, end]],
   ["with another head", [head, first, head, second, end]],
-])("parts %s are no backup", async (_, others) => {
+])("sections %s are no backup", async (_, others) => {
   expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
 });
 
 it("one that goes on from another is read after that one alone", async () => {
   const bytes = Buffer.concat([head, second, end]);
   expect((await read(bytes))[1]).toBe("other");
-  expect(await all(partsOf(inPieces([bytes]), new Position(null)))).toHaveLength(3);
-  const [, rows] = await all(partsOf(inPieces(parts)));
+  expect(await all(sectionsOf(inPieces([bytes]), new Position(null)))).toHaveLength(3);
+  const [, rows] = await all(sectionsOf(inPieces(sections)));
   const earlier = new Position();
   const index = rows?.kind === "rows" ? rows.upTo : 0;
-  await all(partsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
-  expect(await all(partsOf(inPieces([bytes]), new Position(earlier.shards)))).toHaveLength(3);
+  await all(sectionsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
+  expect(await all(sectionsOf(inPieces([bytes]), new Position(earlier.shards)))).toHaveLength(3);
 });
 
 const headOf = (shard: string) => frame(pack(["timberline-backup", 1, shard, 1]));
@@ -80,7 +83,7 @@ const endOf = (from: number, until: number, index = 0) => frame(pack(["end", ind
 
 it("the end of a shard has its moment and its slots", () => {
   const slots = { from: 0, until: 0x1_0000 };
-  expect(encodePart({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
+  expect(encodeSection({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
 });
 
 it("a backup is whole only with all shards of one cluster, in their order", async () => {
@@ -107,5 +110,5 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
   expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
-  expect(await read(encodePart({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "cut"]);
+  expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "cut"]);
 });
