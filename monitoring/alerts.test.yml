@@ -93,7 +93,7 @@ tests:
               summary: The cluster main (shard 8) has no leader and takes no appends, so bring back a majority of its members.
               runbook: docs/guides/incidents.md#no-leader
 
-  - name: a link is broken between nodes that work; calls to a dead node are no news
+  - name: a link is broken between nodes that work; calls to a dead node do not count
     interval: 1m
     input_series:
       - { series: 'timberline_node_up{cluster="main",node="2",region="enam"}', values: "1x40" }

@@ -118,14 +118,14 @@ export class Tail {
       way === "websocket"
         ? followSocket(this.#connection, this.#path, query, this.#signal, ttlS)
         : followEvents(this.#connection, this.#path, query, this.#signal);
-    for await (const news of live) {
-      if (news === "closed") return news;
+    for await (const update of live) {
+      if (update === "closed") return update;
       // Don't ask for a page: another log may have the name by now.
-      if (news === "deleted")
+      if (update === "deleted")
         throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
       isOpen = true;
-      this.#next = advanced(this.#next, (news.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
-      yield { records: news };
+      this.#next = advanced(this.#next, (update.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
+      yield { records: update };
       this.#taken();
     }
     if (!isOpen) {
@@ -184,13 +184,13 @@ export class Tail {
 }
 
 /** What a connection brings: records, maybe none, or the end of the log. */
-type News = readonly WireRecord[] | "closed" | "deleted";
+type Update = readonly WireRecord[] | "closed" | "deleted";
 
 /**
  * A connection that follows a log. The first item, which may be empty, shows that the connection is open. It finishes when the
  * connection is lost, and never throws: the request for the next page then tells the reason.
  */
-type Live = AsyncGenerator<News, void, undefined>;
+type Live = AsyncGenerator<Update, void, undefined>;
 
 /** Whether a tail's last message or event says that the log itself has ended, and not only the connection. */
 function isLogEnd(kind: string): kind is "closed" | "deleted" {
@@ -289,7 +289,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
       // Only whole events are used. If the connection breaks within an event, that event is read again later.
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
-      yield* newsOf(text.slice(0, end));
+      yield* updatesOf(text.slice(0, end));
       timer = setTimeout(lose, silenceMs);
     }
   } catch {
@@ -302,7 +302,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
 }
 
 /** Parses whole events into records and, if it has come, the end of the log. Each event has a name, and its data in one line. */
-function newsOf(events: string): readonly News[] {
+function updatesOf(events: string): readonly Update[] {
   const records: WireRecord[] = [];
   let name = "";
   for (const line of events.split("\n")) {

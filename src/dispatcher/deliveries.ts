@@ -16,7 +16,7 @@ import {
 import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Backing } from "../routing/subscription-store.ts";
 import type { Keyring } from "./keyring.ts";
-import { type ChangedLogs, type KnownSubscription, mergedNews } from "./known.ts";
+import { type ChangedLogs, type KnownSubscription, unionOf } from "./known.ts";
 import type { Registry, RegistryParts } from "./registry.ts";
 import type { StreamLookup } from "./stream-lookup.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
@@ -92,22 +92,22 @@ export class Deliveries {
     }
   }
 
-  /** Checks an idle subscription with news, and wakes it if there is work. */
+  /** Checks an idle subscription with notifications, and wakes it if there is work. */
   async #look(known: KnownSubscription): Promise<void> {
-    let news: ChangedLogs = new Set();
+    let notified: ChangedLogs = new Set();
     try {
       const isLooked = { now: false };
       await this.#registry.change(known.id, async (subscription, now) => {
         // A wake may have expired just now, or another step was faster. Then there is more to check.
-        news = mergedNews(news, known.takeNews());
+        notified = unionOf(notified, known.takeNotifications());
         isLooked.now = subscription.wake === null && !isHeldBack(subscription, now);
-        if (!isLooked.now || !(await this.#mayHaveWork(subscription, news))) return subscription;
-        const look = await this.#parts.streams.look(subscription, news);
+        if (!isLooked.now || !(await this.#mayHaveWork(subscription, notified))) return subscription;
+        const look = await this.#parts.streams.look(subscription, notified);
         return looked(subscription, look, newWakeId(), now);
       });
-      if (isLooked.now) news = new Set();
+      if (isLooked.now) notified = new Set();
     } finally {
-      known.addNews(news);
+      known.addNotifications(notified);
     }
   }
 
@@ -115,9 +115,9 @@ export class Deliveries {
    * Checks only the changed streams, which is quick. If the subscription has no room for more links, any change counts: a
    * deleted stream may free a link.
    */
-  async #mayHaveWork(subscription: Subscription, news: ChangedLogs): Promise<boolean> {
-    if (news === "all" || (subscription.lacksRoom && news.size > 0)) return true;
-    return news.size > 0 && this.#parts.streams.havePending(subscription, news);
+  async #mayHaveWork(subscription: Subscription, notified: ChangedLogs): Promise<boolean> {
+    if (notified === "all" || (subscription.lacksRoom && notified.size > 0)) return true;
+    return notified.size > 0 && this.#parts.streams.havePending(subscription, notified);
   }
 
   /** Starts a delivery if one is due. Nothing waits for it: it may take long, and its result is another step. */

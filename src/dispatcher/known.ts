@@ -6,8 +6,8 @@ import type { Stored } from "../routing/subscription-store.ts";
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";
 
-/** The most changed streams that are remembered. With more, `news` becomes "all". */
-const newsMax = 1_000;
+/** The most changed streams that are remembered. With more, `notified` becomes "all". */
+const notificationsMax = 1_000;
 
 /** One subscription in the memory of the dispatcher. Everything but `stored` can be lost without harm. */
 export class KnownSubscription {
@@ -21,27 +21,27 @@ export class KnownSubscription {
   queuedWakeId: string | null = null;
   /**
    * Whether a look is under way that the alarm did not wait for, because another step of this subscription was running. That look
-   * may have taken the news.
+   * may have taken the notifications.
    */
   hasLateLook = false;
   /**
    * The order among due subscriptions, lowest first: the time when an alarm last processed this subscription. A new instance may
-   * have to look at all subscriptions, and begins with the subscriptions that have news.
+   * have to look at all subscriptions, and begins with the subscriptions that have notifications.
    */
   rank = 0;
   #stored: Stored;
-  #news: ChangedLogs;
+  #notified: ChangedLogs;
   /** Whether a report has named one of its streams since this instance started. */
   #isBusy = false;
   /** The earliest time to repeat a look that had a gap, ms since the epoch. A report ends this pause. */
   #looksAgainAt = 0;
 
-  /** `isChecked`: it has no unchecked news from before. Otherwise any of its streams may have records. */
+  /** `isChecked`: it has no unchecked notifications from before. Otherwise any of its streams may have records. */
   constructor(stored: Stored, isChecked = false) {
     const { webhookUrl } = stored.subscription.configuration;
     this.host = webhookUrl === null ? null : new URL(webhookUrl).host;
     this.#stored = stored;
-    this.#news = isChecked ? new Set() : "all";
+    this.#notified = isChecked ? new Set() : "all";
   }
 
   get stored(): Stored {
@@ -61,49 +61,51 @@ export class KnownSubscription {
     return this.#stored.subscription.prefix;
   }
 
-  get news(): ChangedLogs {
-    return this.#news;
+  get notified(): ChangedLogs {
+    return this.#notified;
   }
 
-  get hasNews(): boolean {
-    return this.#news === "all" || this.#news.size > 0;
+  get hasNotifications(): boolean {
+    return this.#notified === "all" || this.#notified.size > 0;
   }
 
   /**
-   * Whether the subscription is idle, without news, and likely to stay so. A busy subscription would enter and leave the hint
+   * Whether the subscription is idle, without notifications, and likely to stay so. A busy subscription would enter and leave the hint
    * `Checked` with each append.
    */
   get isQuiet(): boolean {
-    return this.#stored.subscription.wake === null && !this.hasNews && !this.hasLateLook && !this.#isBusy;
+    return (
+      this.#stored.subscription.wake === null && !this.hasNotifications && !this.hasLateLook && !this.#isBusy
+    );
   }
 
-  /** Returns the news and clears it. The caller must check it. */
-  takeNews(): ChangedLogs {
-    const news = this.#news;
-    this.#news = new Set();
-    return news;
+  /** Returns the notifications and clears them. The caller must check them. */
+  takeNotifications(): ChangedLogs {
+    const notified = this.#notified;
+    this.#notified = new Set();
+    return notified;
   }
 
   /** Notes that these streams of its tenant have changed; null: any stream may have. */
   tell(paths: readonly string[] | null): void {
-    const news = paths === null ? "all" : new Set(paths.filter((path) => this.concerns(path)));
-    if (news !== "all" && news.size > 0) {
+    const notified = paths === null ? "all" : new Set(paths.filter((path) => this.concerns(path)));
+    if (notified !== "all" && notified.size > 0) {
       this.#isBusy = true;
       if (this.rank === 0) this.rank = -1;
     }
-    if (news === "all" || news.size > 0) this.#looksAgainAt = 0;
-    this.addNews(news);
+    if (notified === "all" || notified.size > 0) this.#looksAgainAt = 0;
+    this.addNotifications(notified);
   }
 
-  /** Notes that a look had a gap. All streams are checked again at `at`, or at once if there is other news. */
+  /** Notes that a look had a gap. All streams are checked again at `at`, or at once if another notification comes. */
   missed(at: number): void {
-    if (!this.hasNews) this.#looksAgainAt = at;
-    this.addNews("all");
+    if (!this.hasNotifications) this.#looksAgainAt = at;
+    this.addNotifications("all");
   }
 
-  addNews(news: ChangedLogs): void {
-    const merged = mergedNews(this.#news, news);
-    this.#news = merged !== "all" && merged.size > newsMax ? "all" : merged;
+  addNotifications(notified: ChangedLogs): void {
+    const merged = unionOf(this.#notified, notified);
+    this.#notified = merged !== "all" && merged.size > notificationsMax ? "all" : merged;
   }
 
   /** Whether records of this stream concern the subscription. */
@@ -116,7 +118,7 @@ export class KnownSubscription {
   nextAt(): number | null {
     if (this.isQueued) return null;
     const { subscription } = this.#stored;
-    const at = dueAt(subscription, this.hasNews);
+    const at = dueAt(subscription, this.hasNotifications);
     if (subscription.wake === null) return at === null ? null : Math.max(at, this.#looksAgainAt);
     if (this.deliveringUntil === null) return at;
     return Math.min(this.deliveringUntil, subscription.wake.lease?.until ?? this.deliveringUntil);
@@ -134,7 +136,7 @@ function explicitPathsOf(links: readonly Link[]): ReadonlySet<string> {
   return paths;
 }
 
-export function mergedNews(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
+export function unionOf(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
@@ -148,7 +150,7 @@ interface HintStorage {
 const versionsMax = 50_000;
 
 /**
- * A stored hint that lists the versions of the subscriptions that are idle and have no unchecked news. A new instance need not
+ * A stored hint that lists the versions of the subscriptions that are idle and have no unchecked notifications. A new instance need not
  * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
  */
 export class Checked {
@@ -164,7 +166,7 @@ export class Checked {
     this.#inherited = this.#versions;
   }
 
-  /** Whether this version had no unchecked news when this instance started. */
+  /** Whether this version had no unchecked notifications when this instance started. */
   wasChecked(version: number): boolean {
     return this.#inherited.has(version);
   }
@@ -175,7 +177,7 @@ export class Checked {
   }
 
   /**
-   * Empties the hint, because news has come that can't be matched yet. `areKept`: this instance remembers that news until it
+   * Empties the hint, because a notification has come that can't be matched yet. `areKept`: this instance remembers it until it
    * has read the subscriptions.
    */
   suspend(areKept: boolean): void {
@@ -183,15 +185,17 @@ export class Checked {
     if (!areKept) this.#inherited = new Set();
   }
 
-  /** Takes each subscription with news out of the hint. */
-  dropWithNews(subscriptions: readonly KnownSubscription[]): void {
-    const versions = subscriptions.filter(({ hasNews }) => hasNews).map(({ stored }) => stored.version);
+  /** Takes each subscription with notifications out of the hint. */
+  dropNotified(subscriptions: readonly KnownSubscription[]): void {
+    const versions = subscriptions
+      .filter(({ hasNotifications }) => hasNotifications)
+      .map(({ stored }) => stored.version);
     const dropped = new Set(versions.filter((version) => this.#versions.has(version)));
     if (dropped.size > 0) this.#write([...this.#versions].filter((version) => !dropped.has(version)));
   }
 
   /**
-   * Rewrites the hint from all subscriptions. No look may be under way, because a look takes the news out of its subscription.
+   * Rewrites the hint from all subscriptions. No look may be under way, because a look takes the notifications out of its subscription.
    */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);

@@ -141,10 +141,10 @@ export class Registry {
     const now = this.#around.now();
     const random = this.#around.random();
     const current = expired(afterQueue(before, known.queuedWakeId, now), now, random);
-    if (current.wake === null && before.wake !== null) known.addNews("all");
+    if (current.wake === null && before.wake !== null) known.addNotifications("all");
     const after = await step(current, now, random);
     // Work that a wake has left undone is checked again after the pause.
-    if (current.wake !== null && after.wake === null && after.retry !== null) known.addNews("all");
+    if (current.wake !== null && after.wake === null && after.retry !== null) known.addNotifications("all");
     return after === before || (await this.#write(known, after, version)) ? after : "conflict";
   }
 
@@ -181,14 +181,14 @@ export class Registry {
 
   /** Makes sure that due work of this subscription is done, once its tenant's quota allows it. */
   arm(known: KnownSubscription): void {
-    this.#checked.dropWithNews([known]);
+    this.#checked.dropNotified([known]);
     // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
     const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
     const waitMs = Math.min(pausedMsMax, this.#limiter.waitMs(known.tenant));
     if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
   }
 
-  /** Makes sure that a look with a gap is repeated. The shard may have reported its news already, and will not do so again. */
+  /** Makes sure that a look with a gap is repeated. The shard may have sent its notification already, and will not do so again. */
   lookAgain(id: string): void {
     const known = this.find(id);
     known?.missed(this.#around.now() + gapMs);
@@ -241,8 +241,9 @@ export class Registry {
     const ids = new Set(there.map(({ subscription }) => subscription.id));
     for (const known of before) if (!ids.has(known.id)) this.#forget(known);
     for (const stored of there) this.#learn(stored);
-    // No news arrives when other subscriptions make room, so check for that here.
-    for (const known of this.all()) if (this.#hasGainedRoom(known.stored.subscription)) known.addNews("all");
+    // No notification arrives when other subscriptions make room, so check for that here.
+    for (const known of this.all())
+      if (this.#hasGainedRoom(known.stored.subscription)) known.addNotifications("all");
     this.#checked.loaded();
     this.#saveMetrics();
     this.#isLoaded = true;
@@ -277,7 +278,7 @@ export class Registry {
     if (known?.stored.subscription.incarnation === incarnation) {
       known.learn(stored);
       // Work may follow from a write whose answer was lost, or that another instance has made.
-      known.addNews("all");
+      known.addNotifications("all");
     } else this.#known.set(id, new KnownSubscription(stored, this.#checked.wasChecked(stored.version)));
   }
 

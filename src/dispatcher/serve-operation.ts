@@ -246,17 +246,17 @@ export class Operations {
   }
 
   /**
-   * Looks at the linked streams, and at streams with news that are not linked yet. The news is kept until the subscription is
+   * Looks at the linked streams, and at changed streams that are not linked yet. Notifications are kept until the subscription is
    * idle again.
    */
   #lookAll(subscription: Subscription, payer: string): Promise<Look> {
-    const news = this.#registry.find(subscription.id)?.news ?? new Set();
-    return this.#parts.streams.look(subscription, news, payer);
+    const notified = this.#registry.find(subscription.id)?.notified ?? new Set();
+    return this.#parts.streams.look(subscription, notified, payer);
   }
 
   #lookSoon(id: string): void {
     const known = this.#registry.find(id);
-    known?.addNews("all");
+    known?.addNotifications("all");
     if (known !== null) this.#registry.arm(known);
   }
 }

@@ -138,28 +138,28 @@ export class StreamLookup {
   }
 
   /**
-   * Looks at the linked streams and at the unlinked streams in `news`. It looks at every match of the pattern if `news` is "all",
+   * Looks at the linked streams and at the unlinked streams in `notified`. It looks at every match of the pattern if `notified` is "all",
    * or if streams were left out for lack of room and there is room again. A look with a gap is repeated later.
    */
-  async look(subscription: Subscription, news: ChangedLogs, payer = subscription.prefix): Promise<Look> {
-    const first = await this.#look(subscription, news, payer);
-    const isEnough = news === "all" || !hasRoomAgain(subscription, first);
+  async look(subscription: Subscription, notified: ChangedLogs, payer = subscription.prefix): Promise<Look> {
+    const first = await this.#look(subscription, notified, payer);
+    const isEnough = notified === "all" || !hasRoomAgain(subscription, first);
     const look = isEnough ? first : await this.#look(subscription, "all", payer);
     if (look.gap !== undefined) this.#registry.lookAgain(subscription.id);
     return look;
   }
 
-  async #look(subscription: Subscription, news: ChangedLogs, payer: string): Promise<Look> {
+  async #look(subscription: Subscription, notified: ChangedLogs, payer: string): Promise<Look> {
     const { configuration, links } = subscription;
     const isLinked = new Set(links.map(({ path }) => path));
     const { paths, problem }: Matches =
-      news === "all" ? await this.#matching(payer, configuration) : { paths: [...news] };
+      notified === "all" ? await this.#matching(payer, configuration) : { paths: [...notified] };
     const found = paths.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
     const { ends, gap = problem && { paths: new Set(), problem } } = await this.#ends(payer, [
       ...isLinked,
       ...found,
     ]);
-    const isWhole = news === "all" && gap === undefined;
+    const isWhole = notified === "all" && gap === undefined;
     return { found, ends, gap, isWhole, linksMax: this.#registry.linksMax(subscription) };
   }
 }

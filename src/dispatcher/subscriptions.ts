@@ -97,7 +97,7 @@ export class Subscriptions {
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
   async serve(request: Request): Promise<Response> {
     switch (new URL(request.url).pathname) {
-      case dispatcherPaths.news:
+      case dispatcherPaths.notify:
         this.tell(await request.json<readonly string[] | null>());
         return new Response(null, { status: 204 });
       case dispatcherPaths.operation:
@@ -175,11 +175,11 @@ export class Subscriptions {
     }
     const all = this.#registry.all();
     for (const known of all) this.#tell(known, paths);
-    this.#checked.dropWithNews(all);
+    this.#checked.dropNotified(all);
     for (const known of all) this.#registry.arm(known);
   }
 
-  /** Reads the subscriptions if that is needed, and gives them the news that came before. */
+  /** Reads the subscriptions if that is needed, and gives them the notifications that came before. */
   async #load(): Promise<void> {
     await this.#registry.load();
     for (const known of this.#early.length === 0 ? [] : this.#registry.all()) this.#tell(known, this.#early);
@@ -213,8 +213,8 @@ export class Subscriptions {
     await Promise.all(due.map((known) => this.#deliveries.settle(known)));
     this.#runs -= 1;
     this.#deliveries.callNext();
-    const areAllNewsKnown = this.#runs === 0 && this.#registry.isLoaded && this.#early.length === 0;
-    if (areAllNewsKnown) this.#checked.renew(this.#registry.all());
+    const isUpToDate = this.#runs === 0 && this.#registry.isLoaded && this.#early.length === 0;
+    if (isUpToDate) this.#checked.renew(this.#registry.all());
   }
 
   /** The due subscriptions that one alarm may process, and all others, which may be due too. */

@@ -389,9 +389,9 @@ export class Member {
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm reads, answer peers, or
     // report commits. Every write also detects a newer instance. If the messages only bring entries, the write just after them
     // detects it soon enough.
-    const isNews = this.#wrote === null || this.raft.state.commitIndex > commitIndex;
+    const isNew = this.#wrote === null || this.raft.state.commitIndex > commitIndex;
     const isProved = this.#wrote === "before" || this.#wrote === "removed";
-    if (isNews && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();
+    if (isNew && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();
     outbox.send((to, messages) => this.#send(to, messages));
     this.#storage.flush();
     this.#storageLimit.review(this.now());

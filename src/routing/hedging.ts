@@ -39,11 +39,11 @@ export class HedgedCalls<T> {
   }
 
   /** Whether `next` has something to give at once. */
-  get hasNews(): boolean {
+  get hasResult(): boolean {
     return this.#events.length > 0;
   }
 
-  /** The result of the next call that ends, or the news that a call is slow. */
+  /** The result of the next call that ends, or a signal that a call is slow. */
   async next(): Promise<T | "slow"> {
     for (;;) {
       const event = this.#events.shift();

@@ -36,7 +36,7 @@ export function objectNodes(env: NodesEnv): Nodes {
       return prepareNode(namespace, address, identity);
     },
     start: (address) => startNode(namespace, address),
-    bootstrapRecord: (address, news) => askBootstrapRecord(namespace, address, news),
+    bootstrapRecord: (address, update) => askBootstrapRecord(namespace, address, update),
     socket: (address, opening, timeoutMs, slow) =>
       openSocket(namespace, address, opening, timeoutMs, noticing(slow)),
     abort: (address, erase) => abortNode(namespace, address, erase),

@@ -73,7 +73,7 @@ export class NodeCalls {
     let ifLost: FailureReason = "timeout";
     for (let at = 0; ; ) {
       const turns = isHopeless ? order.length : at + order.length;
-      while (!calls.hasNews && at < turns) {
+      while (!calls.hasResult && at < turns) {
         const node = order[at++ % order.length];
         if (node === undefined || calls.has(node)) continue;
         const request = build();
@@ -88,7 +88,7 @@ export class NodeCalls {
         }));
         break;
       }
-      if (calls.size === 0 && !calls.hasNews) throw attempts.problem();
+      if (calls.size === 0 && !calls.hasResult) throw attempts.problem();
       const event = await calls.next();
       if (event === "slow") continue;
       const { answer, node } = event;

@@ -166,14 +166,14 @@ export async function statusOf(
   }
 }
 
-/** A shard's bootstrap record after it has stored `news`, if it answers within `timeoutMs`. */
+/** A shard's bootstrap record after it has stored `update`, if it answers within `timeoutMs`. */
 export function tryBootstrapRecord(
   nodes: Nodes,
   shard: Shard,
-  news: BootstrapRecord | null,
+  update: BootstrapRecord | null,
   timeoutMs: number,
 ): Promise<BootstrapRecord | null | "unreachable"> {
-  return orElse(timeoutMs, nodes.bootstrapRecord(recordAddressOf(shard), news), "unreachable");
+  return orElse(timeoutMs, nodes.bootstrapRecord(recordAddressOf(shard), update), "unreachable");
 }
 
 /** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */

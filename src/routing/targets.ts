@@ -116,7 +116,7 @@ export class MembershipCache {
 
   /**
    * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
-   * Null: no node has answered yet. The list stays the same object until there is news.
+   * Null: no node has answered yet. The list stays the same object until it changes.
    */
   shards(shard: Shard): readonly Shard[] | null {
     return this.#shards.get(shard.name) ?? null;
@@ -137,9 +137,9 @@ export class MembershipCache {
     if (splitPoints.length === 0 && this.#shards.has(shard.name)) return;
     const first = clusterNameOf(shard.name);
     const known = this.#shards.get(first);
-    const news = splitPoints.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
-    if (known !== undefined && news.length === 0) return;
-    const added = news.map((point) => splitOff({ ...shard, shards: count }, point));
+    const fresh = splitPoints.filter(({ at }) => !this.#shards.has(shardNameAt(first, at)));
+    if (known !== undefined && fresh.length === 0) return;
+    const added = fresh.map((point) => splitOff({ ...shard, shards: count }, point));
     const shards = [...(known ?? shardsOf(shard, count)), ...added];
     shards.sort((a, b) => firstSlotOf(a.name) - firstSlotOf(b.name));
     for (const { name } of shards) this.#shards.set(name, shards);

@@ -59,8 +59,8 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** A bootstrap record, after it has stored `news`. Null: nothing. */
-  bootstrapRecord(address: NodeAddress, news: BootstrapRecord | null): Promise<BootstrapRecord | null>;
+  /** A bootstrap record, after it has stored `update`. Null: nothing. */
+  bootstrapRecord(address: NodeAddress, update: BootstrapRecord | null): Promise<BootstrapRecord | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */

@@ -50,7 +50,7 @@ async function finish(reply: Awaited<ReturnType<typeof claim>>, acks: Readonly<R
 }
 
 describe("an object that has lost its memory", () => {
-  it("looks at no stream of a subscription that the news do not concern, instance after instance", async () => {
+  it("looks at no stream of a subscription that the notifications do not concern, instance after instance", async () => {
     await settled({ ...pull, streams: ["manual/a"] });
     stage.backing.queries.length = 0;
     for (let instance = 0; instance < 3; instance += 1) {
@@ -191,7 +191,7 @@ describe("a subscription that was saved as checked", () => {
       await stage.appendSilently("events/a");
       stage.subscriptions.tell(null);
     },
-    "an append after more news than are remembered": () => {
+    "an append after more notifications than are remembered": () => {
       stage.subscriptions.tell(many);
       return stage.append("events/a");
     },
@@ -485,7 +485,7 @@ describe("two instances of the object at once", () => {
     expect(await stage.records(WAKE)).toHaveLength(1);
   });
 
-  it("do not lose news of the one when the other is faster", async () => {
+  it("do not lose notifications of the one when the other is faster", async () => {
     await settled(pull);
     await stage.appendSilently("events/new");
     stage.subscriptions.tell(["events/new"]);

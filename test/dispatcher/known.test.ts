@@ -13,15 +13,15 @@ test("an older version that arrives late changes nothing", () => {
   expect(known.stored).toEqual({ subscription: woken, version: 8 });
 });
 
-test("at first all streams are news; later those that are reported, until they are taken or are too many", () => {
+test("at first all streams count as changed; later those that are reported, until they are taken or are too many", () => {
   const known = new KnownSubscription({ subscription: subscriptionOf(webhook), version: 7 });
-  expect(known.takeNews()).toBe("all");
-  expect(known.hasNews).toBe(false);
-  known.addNews(new Set(["a"]));
-  known.addNews(new Set(["b"]));
-  expect(known.takeNews()).toEqual(new Set(["a", "b"]));
-  known.addNews(new Set(Array.from({ length: 1_001 }, (_, i) => `s${i}`)));
-  expect(known.takeNews()).toBe("all");
+  expect(known.takeNotifications()).toBe("all");
+  expect(known.hasNotifications).toBe(false);
+  known.addNotifications(new Set(["a"]));
+  known.addNotifications(new Set(["b"]));
+  expect(known.takeNotifications()).toEqual(new Set(["a", "b"]));
+  known.addNotifications(new Set(Array.from({ length: 1_001 }, (_, i) => `s${i}`)));
+  expect(known.takeNotifications()).toBe("all");
 });
 
 test("its streams are those that its pattern matches, and those linked by name", () => {
@@ -47,10 +47,10 @@ test("its links are gone through once for each state, however many paths are rep
   expect(known.concerns("x")).toBe(false);
 });
 
-test("it is due when there is news, a wake to deliver, or a lease that is over", () => {
+test("it is due when there is a notification, a wake to deliver, or a lease that is over", () => {
   const idle = new KnownSubscription({ subscription: subscriptionOf(webhook), version: 1 });
   expect(idle.nextAt()).toBe(0);
-  idle.takeNews();
+  idle.takeNotifications();
   expect(idle.nextAt()).toBeNull();
   const inFlight = new KnownSubscription({ subscription: woken, version: 1 });
   expect(inFlight.nextAt()).toBe(0);

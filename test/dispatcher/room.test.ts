@@ -137,7 +137,7 @@ describe("a stream for which there is no room among the links", () => {
     expect((await stage.stored("sub")).lacksRoom).toBe(false);
   });
 
-  it("is found by the mere news that another stream was deleted", async () => {
+  it("is found by the mere notification that another stream was deleted", async () => {
     await filled(LINKS_MAX - 1);
     await stage.create("events/a");
     await stage.append("events/a");

@@ -127,7 +127,7 @@ async function withLostShard(): Promise<void> {
   nodes.leaders.set("main~c", null);
 }
 
-test("a shard without a leader stops no wake for other streams, and its own streams keep their cursors and news", async () => {
+test("a shard without a leader stops no wake for other streams, and its own streams keep their cursors and notifications", async () => {
   await withLostShard();
   await stage.append(c);
   await untilWoken(1);

@@ -73,7 +73,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("a genuine call gives the logs with news, and its wake is acknowledged with its own token", async () => {
+it("a genuine call gives the logs with new records, and its wake is acknowledged with its own token", async () => {
   const wake = await verifyWebhook(call(await signature(key, body, now - 60_000)), options());
   const { subscription, id, generation, logs } = wake;
   expect({ subscription, id, generation, logs }).toEqual({

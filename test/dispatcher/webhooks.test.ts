@@ -106,7 +106,7 @@ describe("a webhook", () => {
     expect(JSON.parse(stage.delays).stopped).toMatchObject({ count: 1 });
     await stage.pass(86_400_000);
     expect([stage.alarmAt, receiver.received.length]).toEqual([null, 10]);
-    // Something that happens elsewhere is no news.
+    // Something that happens elsewhere does not count.
     stage.subscriptions.tell(null);
     await stage.pass(86_400_000);
     expect(receiver.received).toHaveLength(10);
@@ -373,7 +373,7 @@ describe("the subscriptions of a tenant", () => {
     await stage.until(async () => expect(await stage.records("a/wakes")).toHaveLength(60));
   });
 
-  it("begin with news in a new object, which stays in memory until it has looked at all", async () => {
+  it("begin with notifications in a new object, which stays in memory until it has looked at all", async () => {
     const streams = Array.from({ length: 3_000 }, (_, at) => `a/quiet/${at}`);
     await putMany(3, { ...hook(receiver.url, "a/none"), streams });
     await stage.put("a/last", hook(receiver.url, "a/log"), "a/");

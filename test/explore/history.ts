@@ -92,8 +92,8 @@ function recordCommit(history: History, { core, written }: NodeState): History {
   for (const [i, { entry }] of history.committed.slice(0, own.length).entries()) {
     demand(isSame(entry, own[i]), () => `node ${core.id} commits a different entry ${entry.index}`);
   }
-  const news = own.slice(history.committed.length);
-  const committed = [...history.committed, ...news.map((entry) => ({ entry, inTerm: core.currentTerm }))];
+  const fresh = own.slice(history.committed.length);
+  const committed = [...history.committed, ...fresh.map((entry) => ({ entry, inTerm: core.currentTerm }))];
   return { ...history, committed };
 }
 

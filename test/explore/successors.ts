@@ -110,8 +110,8 @@ export class Successors {
       return from - 1 === at || to - 1 === at;
     };
     const rest = messages.filter((message) => message !== taken && !(concerns(message) && isDead(message)));
-    const news = sent.filter((message) => !rest.includes(message) && !isDead(message));
-    return news.length === 0 ? rest : [...rest, ...news].sort((a, b) => a - b);
+    const fresh = sent.filter((message) => !rest.includes(message) && !isDead(message));
+    return fresh.length === 0 ? rest : [...rest, ...fresh].sort((a, b) => a - b);
   }
 }
 

@@ -232,7 +232,7 @@ describe("credit", () => {
 });
 
 describe("a subscriber that gives no credit for too long", () => {
-  it("is dropped when there is news, and hears where to go on", () => {
+  it("is dropped when there are new records, and hears where to go on", () => {
     const listener = listen({ credit: 1 });
     append();
     settle();

@@ -143,7 +143,7 @@ describe("a leader of a cluster with subscriptions", () => {
     expect([leader.host.alarmAt, toldOf(leader).length]).toEqual([nextSweep(leader), 2]);
   });
 
-  it("has no alarm any more if the news concern no subscription by now", () => {
+  it("has no alarm any more if the notifications concern no subscription by now", () => {
     const leader = watched();
     leader.run(append());
     answer(leader, false);

@@ -134,7 +134,7 @@ test("what it does is counted", () => {
   expect(node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
 });
 
-test("a cluster stays awake until the dispatcher has heard the news, because its leader may be lost before it tells them again", () => {
+test("a cluster stays awake until the dispatcher has got the notifications, because its leader may be lost before it sends them again", () => {
   const trio = new Trio(options);
   trio.elect(1);
   const subscription = {

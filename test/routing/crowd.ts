@@ -23,7 +23,7 @@ export function withCache(world: World, env: Partial<Env>, cache = new StandInCa
 /** Nodes that count their reads, and let a read wait for the next command. */
 class WaitingNodes extends FakeNodes {
   reads = 0;
-  #news = Promise.withResolvers<void>();
+  #changed = Promise.withResolvers<void>();
   /** The replies since the last command. A crowd asks the same again and again. */
   readonly #replies = new Map<string, Promise<unknown>>();
 
@@ -33,12 +33,12 @@ class WaitingNodes extends FakeNodes {
     if (asked.kind !== "query") {
       const reply = await super.ask(to, request, options);
       this.#replies.clear();
-      this.#news.resolve();
-      this.#news = Promise.withResolvers();
+      this.#changed.resolve();
+      this.#changed = Promise.withResolvers();
       return reply;
     }
     this.reads += 1;
-    if (asked.query.kind === "page" && asked.query.waitMs > 0) await this.#news.promise;
+    if (asked.query.kind === "page" && asked.query.waitMs > 0) await this.#changed.promise;
     const key = JSON.stringify(asked.query);
     const reply = this.#replies.get(key) ?? super.ask(to, request, options);
     this.#replies.set(key, reply);

@@ -76,11 +76,11 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
 
   async bootstrapRecord(
     { shard }: NodeAddress,
-    news: BootstrapRecord | null,
+    update: BootstrapRecord | null,
   ): Promise<BootstrapRecord | null> {
     if (this.down.has(`${shard}/0`)) throw new TransportError("down");
-    if (news !== null && news.lastId > (this.bootstrapRecords.get(shard)?.lastId ?? 0))
-      this.bootstrapRecords.set(shard, news);
+    if (update !== null && update.lastId > (this.bootstrapRecords.get(shard)?.lastId ?? 0))
+      this.bootstrapRecords.set(shard, update);
     return this.bootstrapRecords.get(shard) ?? null;
   }
 

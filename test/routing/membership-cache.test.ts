@@ -19,7 +19,7 @@ test("the members are those of the bootstrap until newer ones are told", () => {
   expect(membership.present(shard).members[2]).toEqual({ shard: "main", id: 4, region: "oc" });
 });
 
-test("late news of older members are none", () => {
+test("a late report of older members is ignored", () => {
   const membership = new MembershipCache();
   membership.learn(shard, told(9, 4));
   const known = membership.present(shard);

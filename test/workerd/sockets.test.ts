@@ -173,7 +173,7 @@ describe("a node", () => {
     await expect.poll(held).toBe(1);
   });
 
-  it("drops a slow client when there is news, and tells where to continue", async () => {
+  it("drops a slow client when there are new records, and tells where to continue", async () => {
     const { cluster, follower } = await started(env.HASTY);
     const position = await beginning(cluster, follower, 1);
     const [slow, quick] = [

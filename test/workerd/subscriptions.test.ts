@@ -151,7 +151,9 @@ it("an object with nothing to do has no alarm, and requests set none", async () 
 
 it("the dispatcher of an earlier cluster does no work, and sets no alarm", async () => {
   const earlier = env.DISPATCHERS.getByName("earlier");
-  expect((await earlier.fetch("https://dispatcher/news", { method: "POST", body: "null" })).status).toBe(503);
+  expect((await earlier.fetch("https://dispatcher/notify", { method: "POST", body: "null" })).status).toBe(
+    503,
+  );
   await runInDurableObject(earlier, (_, { storage }) => storage.setAlarm(Date.now() + 60_000));
   expect(await runDurableObjectAlarm(earlier)).toBe(true);
   const left = await runInDurableObject(earlier, async (_, { storage }) => [

@@ -9,7 +9,7 @@ const snapshotEvery = 1_000;
 const waitMs = 20_000;
 
 /** Changes, and the revision after which to ask for more. */
-export interface News {
+export interface Update {
   readonly revision: number;
   readonly changes: readonly Change[];
 }
@@ -60,16 +60,16 @@ export class Store {
   /** Each change after this revision, in order, without an end. Throws if some are forgotten. */
   async *watch(after: number, signal?: AbortSignal): AsyncGenerator<Change, void, undefined> {
     for (let seen = after; ; ) {
-      const news = await this.changes(seen, signal);
-      if (news === null)
+      const update = await this.changes(seen, signal);
+      if (update === null)
         throw new Error(`Changes after revision ${seen} are forgotten. List all keys again.`);
-      yield* news.changes;
-      seen = news.revision;
+      yield* update.changes;
+      seen = update.revision;
     }
   }
 
   /** The changes after this revision. If there are none yet, it waits for some. Null: they are so old that some are forgotten. */
-  async changes(after: number, signal?: AbortSignal): Promise<News | null> {
+  async changes(after: number, signal?: AbortSignal): Promise<Update | null> {
     const state = await this.#present(after < this.#state.revision ? { signal } : { signal, waitMs });
     const changes = state.changesAfter(after);
     return changes && { revision: state.revision, changes };

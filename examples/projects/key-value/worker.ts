@@ -22,10 +22,10 @@ app.get("/store", async (c) => {
   const after = c.req.query("after");
   if (after === undefined) return c.json(await store.list(c.req.query("prefix")));
   if (!/^\d+$/.test(after)) return c.text("`after` must be a revision.", 400);
-  const news = await store.changes(Number(after), c.req.raw.signal);
-  return news === null
+  const update = await store.changes(Number(after), c.req.raw.signal);
+  return update === null
     ? c.text("Some of these changes are forgotten. List all keys again.", 410)
-    : c.json(news);
+    : c.json(update);
 });
 
 app.get("/store/:key{.+}", async (c) => {

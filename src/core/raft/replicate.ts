@@ -24,8 +24,8 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   for (const [peer, progress] of leader.peers) {
     stayBehindSnapshot(state, progress);
     if (progress.mode === "snapshot") sendChunk(state, peer, progress, entriesMax);
-    const hasNews = progress.hasReaders && lacksCommit(progress, state.commitIndex);
-    const isDue = heartbeatDue || hasNews || progress.sentRound < leader.reads.round;
+    const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
+    const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isQuestion = progress.mode === "probe" && !progress.paused;
     const entries = entriesFor(state, leader, progress);
     if (!isDue && !isQuestion && entries.length === 0) continue;

@@ -108,8 +108,8 @@ function withChanges(
   before: Look<ClusterStatus>,
   now: Look<ClusterStatus>,
 ): readonly Change[] {
-  const news = changesBetween(before.value, now.value).map((text) => ({ text, at: now.at }));
-  return news.length === 0 ? changes : [...news.reverse(), ...changes].slice(0, changesMax);
+  const fresh = changesBetween(before.value, now.value).map((text) => ({ text, at: now.at }));
+  return fresh.length === 0 ? changes : [...fresh.reverse(), ...changes].slice(0, changesMax);
 }
 
 /** The reasons for a hand-over, in words. */

@@ -181,7 +181,7 @@ const notLoaded = { isLoaded: false, isClosed: false, error: undefined };
 
 interface Reading extends Shown {
   readonly kind: Viewport["kind"];
-  /** The description of the log, with the news of the live records. */
+  /** The description of the log, updated from the live records. */
   readonly description: LogDescription;
   readonly go: (viewport: Viewport) => void;
 }
@@ -204,11 +204,11 @@ export function useRecords(log: Log, description: LogDescription): Reading {
     reading.catch((error) => show({ error }));
     return () => stop.abort();
   }, [log.name, viewport]);
-  return { ...shown, kind: viewport.kind, description: withNews(description, shown), go: setViewport };
+  return { ...shown, kind: viewport.kind, description: withUpdates(description, shown), go: setViewport };
 }
 
 /** Updates a description from the live records, which are newer than the last poll. */
-function withNews(log: LogDescription, { records, isClosed }: Shown): LogDescription {
+function withUpdates(log: LogDescription, { records, isClosed }: Shown): LogDescription {
   const { seq, timestamp } = records.at(-1) ?? { seq: -1, timestamp: 0 };
   return {
     ...log,

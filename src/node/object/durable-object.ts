@@ -188,7 +188,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
         return Response.json(this.#run(() => this.#node.start()));
       case paths.bootstrapRecord:
         return Response.json(
-          this.#bootstrapRecord((await request.json<{ news: BootstrapRecord | null }>()).news),
+          this.#bootstrapRecord((await request.json<{ update: BootstrapRecord | null }>()).update),
         );
       case paths.jurisdiction:
         return Response.json(this.#jurisdiction((await request.json<{ pin: string | null }>()).pin));
@@ -280,12 +280,12 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
   }
 
   /** See `askBootstrapRecord`. */
-  #bootstrapRecord(news: BootstrapRecord | null): BootstrapRecord | null {
+  #bootstrapRecord(update: BootstrapRecord | null): BootstrapRecord | null {
     const { kv } = this.ctx.storage;
     const known = kv.get<BootstrapRecord>(BOOTSTRAP_RECORD) ?? null;
-    if (news === null || news.lastId <= (known?.lastId ?? 0)) return known;
-    kv.put(BOOTSTRAP_RECORD, news);
-    return news;
+    if (update === null || update.lastId <= (known?.lastId ?? 0)) return known;
+    kv.put(BOOTSTRAP_RECORD, update);
+    return update;
   }
 
   /** See `jurisdictionAt`. The first pin stays. */

@@ -11,7 +11,7 @@ import {
   type NodeLink,
   sendMessages,
 } from "../../protocol/transport/calls.ts";
-import { NewsLink } from "../../protocol/transport/dispatcher.ts";
+import { NotificationLink } from "../../protocol/transport/dispatcher.ts";
 import type { NodeCall } from "../../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../../protocol/transport/requests.ts";
 import { Clock, Deadlines } from "../../protocol/transport/time.ts";
@@ -56,7 +56,7 @@ export class ObjectHost implements Host {
   readonly #parts: ObjectParts;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
-  #dispatcherLink: NewsLink | null = null;
+  #dispatcherLink: NotificationLink | null = null;
 
   constructor(parts: ObjectParts) {
     const clock = new Clock(() => this.now());
@@ -137,7 +137,7 @@ export class ObjectHost implements Host {
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
     const { dispatchers, guard } = this.#parts;
-    this.#dispatcherLink ??= new NewsLink(dispatchers, clusterNameOf(this.#shard()));
+    this.#dispatcherLink ??= new NotificationLink(dispatchers, clusterNameOf(this.#shard()));
     this.#dispatcherLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),
@@ -165,7 +165,7 @@ export class ObjectHost implements Host {
 
   /**
    * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new link would make the
-   * chain of calls deeper: see `NewsLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent
+   * chain of calls deeper: see `NotificationLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent
    * again. But a request that failed this way would have an unknown outcome, so each request gets a new link.
    */
   #keptLink(to: NodeId): NodeLink {

@@ -125,7 +125,7 @@ export class FanOut {
   /** Makes subscribers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
   #wake(changed: readonly LogId[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
-      // A subscriber that waits for its tenant's turn gets the news in that turn. Moving it again would be work that no tenant
+      // A subscriber that waits for its tenant's turn gets the new records in that turn. Moving it again would be work that no tenant
       // pays for.
       for (const subscriber of this.#byLog.get(log) ?? [])
         if (this.#throttled.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
@@ -217,12 +217,12 @@ export class FanOut {
     const isAhead = position.minIndex > index;
     if (!isAhead && subscriber.credit > 0) return true;
     if (isAhead) this.#ahead.add(subscriber);
-    else if (position.stalledAt !== null || replica.hasNews(position, index))
+    else if (position.stalledAt !== null || replica.hasUpdate(position, index))
       for (const other of subscriber.heldUpBy) this.#stall(other);
     return false;
   }
 
-  /** Notes that a subscriber lacks credit, or drops it. This runs only when it has news, so no timer keeps the object awake. */
+  /** Notes that a subscriber lacks credit, or drops it. This runs only when it has an update, so no timer keeps the object awake. */
   #stall(subscriber: Subscriber): void {
     const { position } = subscriber;
     const now = this.#host.now();

@@ -64,8 +64,8 @@ export class Replica {
     return isAny ? null : this.#storage.touched(after, upTo);
   }
 
-  /** Whether there is news for a subscriber at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
-  hasNews({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
+  /** Whether there is an update for a subscriber at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
+  hasUpdate({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
     const newest = view.incarnation(name);
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;

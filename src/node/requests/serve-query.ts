@@ -19,7 +19,7 @@ type Asked = Carried & QueryRequest;
 
 /**
  * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
- * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the news of
+ * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the notification of
  * its commit is on its way.
  */
 export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {

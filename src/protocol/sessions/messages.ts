@@ -88,7 +88,7 @@ const eventFormat: TailFormat = {
 
 /** A bell rings once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
 const bellFormat: TailFormat = {
-  records: () => ({ message: "news", bytes: 1 }),
+  records: () => ({ message: "changed", bytes: 1 }),
   end: (_tail, { kind }) => (kind === "moved" ? kind : null),
 };
 

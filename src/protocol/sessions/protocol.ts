@@ -50,7 +50,7 @@ export const closeCodes = {
 
 /**
  * The purpose of a socket. `session`: appends and tails. `tail`: one tail of a client. `events`: one tail that the Worker
- * turns into server-sent events. `bell`: one tail that only tells the Worker of news.
+ * turns into server-sent events. `bell`: one tail that only tells the Worker of a change.
  */
 export type SocketKind = "session" | "tail" | "events" | "bell";
 

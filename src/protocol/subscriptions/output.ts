@@ -136,7 +136,7 @@ export const wakeEventOutput = z
   .object({
     type: z.literal("wake"),
     subscription_id: z.string(),
-    stream: z.string().describe("A stream with news."),
+    stream: z.string().describe("A stream with new records."),
     generation,
     ts: z.int().describe("When it was issued, ms since the epoch."),
   })

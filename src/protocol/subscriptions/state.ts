@@ -64,7 +64,7 @@ export interface Ack {
 /** A wake in flight. */
 export interface Wake {
   readonly id: string;
-  /** A stream that had news. */
+  /** A stream that had new records. */
   readonly stream: string;
   /** When it was issued, ms since the epoch. */
   readonly at: number;

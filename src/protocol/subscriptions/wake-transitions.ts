@@ -77,12 +77,12 @@ export function isToDeliver(subscription: Subscription, now: number): boolean {
 }
 
 /**
- * When work on a subscription is due next, ms since the epoch; 0: at once; null: nothing is due. `hasNews`: its streams
+ * When work on a subscription is due next, ms since the epoch; 0: at once; null: nothing is due. `hasNotifications`: its streams
  * must be checked.
  */
-export function dueAt({ wake, retry }: Subscription, hasNews: boolean): number | null {
+export function dueAt({ wake, retry }: Subscription, hasNotifications: boolean): number | null {
   const attemptAt = retry?.nextAttemptAt ?? 0;
-  if (wake === null) return hasNews ? attemptAt : null;
+  if (wake === null) return hasNotifications ? attemptAt : null;
   const until = wake.lease?.until ?? null;
   if (wake.isDelivered) return until;
   return Math.min(attemptAt, until ?? attemptAt);

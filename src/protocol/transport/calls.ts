@@ -172,13 +172,13 @@ export interface BootstrapRecord {
   readonly lastId: number;
 }
 
-/** Reads a bootstrap record, after it has stored `news`. Null: it has never stored any. Throws `TransportError`. */
+/** Reads a bootstrap record, after it has stored `update`. Null: it has never stored any. Throws `TransportError`. */
 export function askBootstrapRecord(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
-  news: BootstrapRecord | null,
+  update: BootstrapRecord | null,
 ): Promise<BootstrapRecord | null> {
-  return control(nodes, address, paths.bootstrapRecord, { news });
+  return control(nodes, address, paths.bootstrapRecord, { update });
 }
 
 /**

@@ -4,7 +4,7 @@ import { reach, TransportError } from "./transport-error.ts";
 
 /** The paths of the object that delivers for a cluster's subscriptions. No route from outside leads to them. */
 export const dispatcherPaths = {
-  news: "/news",
+  notify: "/notify",
   operation: "/operation",
   clock: "/clock",
   delays: "/delays",
@@ -19,18 +19,18 @@ export interface DeliveredCluster {
   readonly regions: readonly string[];
 }
 
-/** How long it may take to record news, ms. */
-const newsTimeoutMs = 5_000;
+/** How long it may take to record a notification, ms. */
+const callTimeoutMs = 5_000;
 
 /** How long it may take to learn the dispatcher's time, ms. The object may have to start first. */
 const clockTimeoutMs = 10_000;
 
 /**
- * A link that carries news to a dispatcher. It keeps its stub, because news cause commands and commands cause news. Cloudflare
+ * A link that carries notifications to a dispatcher. It keeps its stub, because notifications and commands cause each other. Cloudflare
  * refuses the 16th call in such a chain. A new stub is one call deeper than the latest event of the object that makes it, but a
  * kept stub keeps its depth.
  */
-export class NewsLink {
+export class NotificationLink {
   readonly #dispatchers: DurableObjectNamespace;
   readonly #cluster: string;
   #stub: DurableObjectStub | null = null;
@@ -49,11 +49,11 @@ export class NewsLink {
     // The request that made the first subscription has placed the dispatcher already.
     this.#stub ??= stubOf(this.#dispatchers, this.#cluster);
     try {
-      const { ok } = await post(this.#stub, this.#cluster, dispatcherPaths.news, names, newsTimeoutMs);
-      if (!ok) throw new TransportError(`the dispatcher of ${this.#cluster} took no news`);
+      const { ok } = await post(this.#stub, this.#cluster, dispatcherPaths.notify, names, callTimeoutMs);
+      if (!ok) throw new TransportError(`the dispatcher of ${this.#cluster} took no notification`);
     } catch (error) {
       this.#stub = null;
-      // The dispatcher may have been reset long ago, and it does no harm if news come twice.
+      // The dispatcher may have been reset long ago, and it does no harm if a notification comes twice.
       if (isKept && error instanceof TransportError && error.linkBroke) return this.tell(names);
       throw error;
     }
@@ -65,7 +65,7 @@ export async function eraseDispatcher(
   dispatchers: DurableObjectNamespace,
   cluster: DeliveredCluster,
 ): Promise<void> {
-  const { ok } = await askDispatcher(dispatchers, cluster, dispatcherPaths.erase, null, newsTimeoutMs);
+  const { ok } = await askDispatcher(dispatchers, cluster, dispatcherPaths.erase, null, callTimeoutMs);
   if (!ok) throw new TransportError(`the dispatcher of ${cluster.name} is still in use`);
 }
 

@@ -70,8 +70,8 @@ export function sentenceOf(error: unknown): string {
     of ? `The name of the ${of} ` : "The id ",
   );
   const last = error.cause instanceof TimberlineError ? visible(error.cause.problem.detail) : "";
-  const news = last.replace(detail, "").trim();
-  const cause = detail.includes(news) ? "" : ` The last answer: ${news}`;
+  const extra = last.replace(detail, "").trim();
+  const cause = detail.includes(extra) ? "" : ` The last answer: ${extra}`;
   const isDeleted = isProblem(error, "log-not-found") && error.problem.deleted === true;
   const todo = isDeleted ? "`timberline logs create NAME` makes a new one." : advice[kind];
   return [`${detail}${cause}`, todo].filter((part) => part !== undefined).join(" ");

@@ -128,7 +128,7 @@ async function relay(near: WebSocket, far: WebSocket, there: Path, back: Path): 
   for (const socket of [near, far]) if (socket.readyState === WebSocket.OPEN) socket.close(sent, reason);
 }
 
-/** Forwards messages in their order. Resolves when the news of the end of `from` has arrived. */
+/** Forwards messages in their order. Resolves when the end of `from` has arrived. */
 function forward(from: WebSocket, to: WebSocket, path: Path, signal: AbortSignal): Promise<Closing> {
   const { promise, resolve, reject } = Promise.withResolvers<Closing>();
   let queue = Promise.resolve();

@@ -73,7 +73,7 @@ export async function openSocket(
     const leftMs = call.deadline - world.now();
     const node = leftMs > 0 ? hosts.shift() : undefined;
     if (node !== undefined) calls.start(node, (onSlow) => open(node, Math.min(leftMs, attemptMsMax), onSlow));
-    if (calls.size === 0 && !calls.hasNews)
+    if (calls.size === 0 && !calls.hasResult)
       throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
     const response = await calls.next();
     if (response === "slow") continue;
@@ -89,7 +89,7 @@ function nullIfLost(error: unknown): null {
 }
 
 /**
- * Opens a bell, in the Worker: a tail that brings no records, and only tells that there is news after a page. Its socket
+ * Opens a bell, in the Worker: a tail that brings no records, and only tells that the log has changed after a page. Its socket
  * hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
 export async function openBell(ctx: RequestContext, log: string, after: FoundPage): Promise<Bell | null> {

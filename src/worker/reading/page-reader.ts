@@ -23,9 +23,9 @@ interface ReadOptions extends Consistency {
 /** Reads pages of one log: from the nodes, or through the cache. */
 export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 
-/** Tells a reader that a log has news. */
+/** Tells a reader that a log has changed. */
 export interface Bell {
-  /** Aborts when there is news, or when the bell is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
+  /** Aborts when the log changes, or when the bell is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
   readonly rung: AbortSignal;
   close(): void;
 }
@@ -132,11 +132,11 @@ export class PageReader {
     const { from: seq, timestamp } = empty.page;
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
-    const isNews = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
+    const isChanged = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
     if (this.#bell === null) {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
-      if (isNews(soon)) return soon;
+      if (isChanged(soon)) return soon;
       const ctx = { ...this.#context({ ...call, deadline: endsAt }), shard: this.#shard };
       this.#bell = await this.#openBell(ctx, this.#log, empty);
     }
@@ -148,11 +148,11 @@ export class PageReader {
       // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new bell.
       const { name } = this.#shard;
       const there = await inNode(0);
-      if (isNews(there)) return there;
+      if (isChanged(there)) return there;
       if (this.#shard.name !== name || rung.reason === "silent")
         return this.#wait(call, there, endsAt - world.now());
     }
-    // The node that answers may hear of the news later than the node that rang the bell.
+    // The node that answers may hear of the change later than the node that rang the bell.
     return inNode(endsAt - world.now());
   }
 

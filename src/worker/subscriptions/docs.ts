@@ -54,7 +54,7 @@ export function describeWakes(registry: OpenAPIRegistry): void {
     method: "post",
     path: "wake",
     operationId: "wake",
-    summary: "The call of a webhook about streams with news",
+    summary: "The call of a webhook about streams with new records",
     security: [],
     request: {
       headers: z.object({

@@ -312,7 +312,7 @@ describe("a salvage of archived records", () => {
 describe("a salvage during a split", () => {
   const isInitialized = (scene: Scene, id: number): boolean =>
     scene.fleet.node(`main~8/${id}`).status()?.phase === "started";
-  const withNews = { ...all, [high]: ["h0", "h1"] };
+  const withNewRecords = { ...all, [high]: ["h0", "h1"] };
 
   /** The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release the split. */
   async function unreleased(): Promise<Scene> {
@@ -340,7 +340,7 @@ describe("a salvage during a split", () => {
     await scene.append(high, "h1");
     expect(scene.stepAt("main/1")).toBe("copying");
     scene.wipe("main", 1, 2);
-    expect(await scene.salvage()).toMatchObject({ logs: withNews, shards: [{ from: 3 }] });
+    expect(await scene.salvage()).toMatchObject({ logs: withNewRecords, shards: [{ from: 3 }] });
   });
 
   test("lets the newer shard win, although the old survivor knows only the plan", async () => {
@@ -354,7 +354,7 @@ describe("a salvage during a split", () => {
     scene.down.clear();
     expect(scene.stepAt("main/3")).toBe("copying");
     expect(await scene.salvage()).toMatchObject({
-      logs: withNews,
+      logs: withNewRecords,
       shards: [{ from: 3 }, { from: "leader" }],
     });
   });
@@ -366,7 +366,7 @@ describe("a salvage during a split", () => {
     const scene = await begin();
     scene.wipe("main~8", 1, 3);
     expect(await scene.salvage()).toMatchObject({
-      logs: withNews,
+      logs: withNewRecords,
       shards: [{ from: "leader" }, { from: 2 }],
     });
   });
@@ -396,7 +396,7 @@ describe("a salvage during a split", () => {
     const scene = await finished();
     scene.wipe("main", 1, 2, 3);
     const { logs, shards } = await scene.salvage();
-    expect(logs).toEqual({ [high]: withNews[high], [fork]: all[fork] });
+    expect(logs).toEqual({ [high]: withNewRecords[high], [fork]: all[fork] });
     expect(shards).toMatchObject([{ from: "nobody" }, { shard: "8", from: "leader" }]);
   });
 });

@@ -57,7 +57,7 @@ describe("the tails of a tenant with too many unread bytes", () => {
     expect(kinds()).toEqual(["tailing", "records"]);
   });
 
-  test("are dropped if there is news after they have waited for too long", async () => {
+  test("are dropped if there are new records after they have waited for too long", async () => {
     stalled("a");
     const { follow, wire } = client("a");
     await follow();

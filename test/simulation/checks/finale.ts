@@ -115,7 +115,7 @@ export class Finale {
     straggle(this.#ground, straggler, {
       commit: (command) => this.#probe(command.name, others, command),
       until: (isDone) =>
-        this.#untilAsked(deadline(), electionTimeoutMs, wake, "snapshot, or news of it", isDone),
+        this.#untilAsked(deadline(), electionTimeoutMs, wake, "snapshot, or notification of it", isDone),
     });
   }
 

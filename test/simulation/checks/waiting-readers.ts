@@ -7,7 +7,7 @@ import { encodeBatch, recordsIn } from "../clients/payload.ts";
 import type { Machine } from "../world/machine.ts";
 import { require } from "./finding.ts";
 
-/** How long the news may take: trips between two nodes, and writes to disk, one after the other. */
+/** How long the notification may take: trips between two nodes, and writes to disk, one after the other. */
 interface Bound {
   readonly trips: number;
   readonly syncs: number;

@@ -60,9 +60,9 @@ export class Watch {
     );
     if (status.handedOver !== this.#handedOver) this.#sawHandOver(status.handedOver);
     this.#requireDriven(status);
-    const news = oracle.stepped(this.#id, status);
-    if (news === "elected") this.onElected();
-    if (news === "all asleep") this.onAllAsleep();
+    const event = oracle.stepped(this.#id, status);
+    if (event === "elected") this.onElected();
+    if (event === "all asleep") this.onAllAsleep();
   }
 
   /** A node that woke must go on by itself, even if nothing else arrives. */

@@ -167,7 +167,7 @@ export const raftMutants: readonly Mutant[] = [
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
     file: "src/node/member.ts",
-    original: "    if (isNews && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();\n",
+    original: "    if (isNew && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();\n",
     fault: "",
   },
   {

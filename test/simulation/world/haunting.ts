@@ -23,7 +23,7 @@ interface Ghost {
   readonly lastIndex: number;
   /** When all its work is over, in virtual ms. */
   readonly until: number;
-  /** What it still reads, because a partition keeps the news from it. Null: each use of the storage shows that it is superseded. */
+  /** What it still reads, because a partition hides the change from it. Null: each use of the storage shows that it is superseded. */
   readonly stale: Storage | null;
 }
 

@@ -343,10 +343,10 @@ describe("a backup", () => {
     expect((await worker.get()).logs.map(({ name }) => name)).not.toContain("jobs/4");
     await run("backup", path("woken"));
 
-    // What comes from a file is no news.
+    // What comes from a file wakes no subscription.
     await run("restore", path("woken"), "--log", "jobs/1", "--as", "jobs/3");
-    const news = await client.subscription("taken").claim("me");
-    expect(news?.logs.map(({ name }) => name)).toEqual(["jobs/2", "jobs/4"]);
+    const claimed = await client.subscription("taken").claim("me");
+    expect(claimed?.logs.map(({ name }) => name)).toEqual(["jobs/2", "jobs/4"]);
 
     const { at, client: there } = await another();
     expect(await run("restore", path("woken"), ...at)).toContain("only with --subscriptions");

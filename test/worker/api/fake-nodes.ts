@@ -166,10 +166,10 @@ export class FakeNodes implements Nodes {
 
   async bootstrapRecord(
     { shard }: NodeAddress,
-    news: BootstrapRecord | null,
+    update: BootstrapRecord | null,
   ): Promise<BootstrapRecord | null> {
     if (this.down.has(`${shard}/0`)) throw new TransportError("down");
-    if (news !== null) this.bootstrapRecords.set(shard, news);
+    if (update !== null) this.bootstrapRecords.set(shard, update);
     return this.bootstrapRecords.get(shard) ?? null;
   }
 

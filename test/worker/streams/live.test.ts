@@ -113,7 +113,7 @@ describe.each([
   ["an event stream", `/v1/stream/a${from(1, "&live=sse")}`, 60_000],
   ["a long poll", `/v1/stream/a${from(1, longPoll)}`, LONG_POLL_MS],
   ["a long poll of the native API", "/v1/logs/a/records?from=1&wait=30000", 30_000],
-])("%s without news", (_, path, lastsMs) => {
+])("%s without new records", (_, path, lastsMs) => {
   /** How long each of its calls has waited in a node. */
   async function waitsOf(api: Streams): Promise<readonly number[]> {
     const began = api.now;

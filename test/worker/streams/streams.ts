@@ -22,7 +22,7 @@ export class Streams extends Harness {
       const response = await open(address, opening);
       const socket = this.nodes.sockets.at(-1)?.socket;
       // A bell rings at once if others have something to do. They do it when the node is asked.
-      if (socket !== undefined && this.meanwhile.length > 0) socket.accept = () => socket.say("news");
+      if (socket !== undefined && this.meanwhile.length > 0) socket.accept = () => socket.say("changed");
       return response;
     };
   }

@@ -150,8 +150,8 @@ async function untilStable(
   added: readonly number[],
 ): Promise<ClusterConfiguration> {
   const verb = added.length === 1 ? "receives" : "receive";
-  const news = added.length === 0 ? "" : ` ${added.map((id) => `Node ${id}`).join(" and ")} ${verb} the log.`;
-  say(about(shard, `The change has begun, and ends by itself: you may interrupt this.${news}`));
+  const more = added.length === 0 ? "" : ` ${added.map((id) => `Node ${id}`).join(" and ")} ${verb} the log.`;
+  say(about(shard, `The change has begun, and ends by itself: you may interrupt this.${more}`));
   for (;;) {
     const { configuration } = await statusOf(cluster, shard);
     if (configuration?.state === "stable") return configuration;

@@ -88,8 +88,8 @@ async function untilOver(cluster: Cluster, shard: string, into: string): Promise
     const isOver = both.every(({ leader, split }) => leader !== null && split?.into !== into);
     if (isOver && both[0]?.id === shard) return shardsIn(status);
     const { level, text } = healthOf(status);
-    const news = [...progressIn(both), ...(level === "well" ? [] : [text])].join("\n");
-    if (news !== told) say(news);
-    told = news;
+    const report = [...progressIn(both), ...(level === "well" ? [] : [text])].join("\n");
+    if (report !== told) say(report);
+    told = report;
   }
 }

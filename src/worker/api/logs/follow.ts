@@ -264,7 +264,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   }
 
   async pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    while (this.#waiting.isRead && !this.#isOver) await this.#news();
+    while (this.#waiting.isRead && !this.#isOver) await this.#nextEvent();
     if (this.#waiting.isDropped) {
       this.#hangUp();
       throw readTooLate();
@@ -286,7 +286,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#socket.close(1000);
   }
 
-  #news(): Promise<void> {
+  #nextEvent(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
     });
