@@ -1,4 +1,4 @@
-import type { Quota } from "../core/log/documents.ts";
+import type { Quota } from "../core/log/metadata.ts";
 import type * as z from "../protocol/http/zod.ts";
 import {
   configurationHash,

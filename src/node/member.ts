@@ -335,7 +335,7 @@ export class Member {
 
   /** Proposes an entry of the splitter: a step, or the deletion of a log that has moved. */
   #proposeStep(entry: LogEntry): boolean {
-    if (entry.kind === "document") this.#parts.quotas.proposed(SHARDS_LOG, entry);
+    if (entry.kind === "metadata") this.#parts.quotas.proposed(SHARDS_LOG, entry);
     return this.#propose(entry);
   }
 

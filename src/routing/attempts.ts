@@ -188,7 +188,7 @@ export function canRepeat(command: Command): boolean {
       return true;
     case "fence":
       return command.expected === undefined;
-    case "document":
+    case "metadata":
       return command.expectedVersion === null;
     case "consumer":
       return command.expectedVersion === null && command.position === null && command.leaseMs !== 0;

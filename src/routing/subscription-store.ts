@@ -2,8 +2,8 @@ import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../core/log/limits.ts";
 import type { OutcomeOf } from "../core/log/outcome.ts";
 import { firstSlotOf } from "../core/log/slot.ts";
 import { createCommand } from "../core/log/state.ts";
-import type { Command, DocumentCommand } from "../core/log/types.ts";
-import type { Document } from "../core/log/view.ts";
+import type { Command, MetadataCommand } from "../core/log/types.ts";
+import type { MetadataEntry } from "../core/log/view.ts";
 import { toIndex } from "../core/raft/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import {
@@ -24,13 +24,13 @@ export interface Stored {
   readonly version: number;
 }
 
-/** The most documents in one answer. Each may have the size of an entry. */
+/** The most metadata entries in one answer. Each may have the size of a Raft entry. */
 const pageMax = 16;
 
 /** How often a write is tried again if its answer was lost. */
 const againMax = 3;
 
-/** The subscriptions of one cluster, as replicated documents in its first shard. */
+/** The subscriptions of one cluster, as replicated metadata entries in its first shard. */
 export class Store {
   readonly #backing: Backing;
   /** Whether an answer of the first shard has shown the log. That answer has also named the shards that may lack it. */
@@ -56,13 +56,13 @@ export class Store {
   }
 
   async get(id: string): Promise<Stored | null> {
-    const document = await this.#document(keyOf(id));
-    return document && toStored(document);
+    const entry = await this.#metadata(keyOf(id));
+    return entry && toStored(entry);
   }
 
   /** The subscriptions whose ids begin with `prefix`, by id. */
   async all(prefix = ""): Promise<readonly Stored[]> {
-    const found: Document[] = [];
+    const found: MetadataEntry[] = [];
     for (;;) {
       const page = await this.#page(keyOf(prefix), found.at(-1)?.key ?? null, pageMax);
       found.push(...page);
@@ -83,7 +83,7 @@ export class Store {
   ): Promise<number | null> {
     const value = subscription && encodeSubscription(subscription);
     const key = keyOf(id);
-    const command = { kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
+    const command = { kind: "metadata", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
     const outcome = await this.#write(command, carried);
     return outcome === "unknown" ? this.#putAgain(command, carried) : versionIn(outcome);
   }
@@ -92,7 +92,7 @@ export class Store {
    * A write whose answer was lost may still succeed later. So the same value is written again, and it does not matter
    * which of the two writes succeeds.
    */
-  async #putAgain(command: DocumentCommand, carried?: Carried): Promise<number | null> {
+  async #putAgain(command: MetadataCommand, carried?: Carried): Promise<number | null> {
     try {
       for (let attempt = 0; attempt < againMax; attempt += 1) {
         const there = await this.#found(command);
@@ -108,13 +108,13 @@ export class Store {
   }
 
   /** Sends a write. The log is created if it is missing. */
-  async #write(command: DocumentCommand, carried?: Carried): Promise<OutcomeOf<DocumentCommand> | "unknown"> {
+  async #write(command: MetadataCommand, carried?: Carried): Promise<OutcomeOf<MetadataCommand> | "unknown"> {
     const send = () => this.#backing.command(command, carried);
     try {
       const outcome = await send();
       const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
       if (reason === "log-not-found") await this.#backing.command(createCommand(SUBSCRIPTIONS_LOG));
-      // `overtaken`: the log is new, or the document has just changed. The expected version decides.
+      // `overtaken`: the log is new, or the metadata entry has just changed. The expected version decides.
       else if (reason !== "overtaken") return outcome;
       return await send();
     } catch (error) {
@@ -124,36 +124,36 @@ export class Store {
   }
 
   /** The result for `put` if this value was written before; null if this value is not stored. */
-  async #found({ key, value }: DocumentCommand): Promise<number | null> {
-    const document = await this.#document(key);
-    if (document === null || value === null) return document === value ? 0 : null;
-    return isEqual(document.value, value) ? document.version : null;
+  async #found({ key, value }: MetadataCommand): Promise<number | null> {
+    const entry = await this.#metadata(key);
+    if (entry === null || value === null) return entry === value ? 0 : null;
+    return isEqual(entry.value, value) ? entry.version : null;
   }
 
-  async #document(key: string): Promise<Document | null> {
+  async #metadata(key: string): Promise<MetadataEntry | null> {
     const [first] = await this.#page(key, null, 1);
     return first?.key === key ? first : null;
   }
 
-  async #page(prefix: string, after: string | null, limit: number): Promise<readonly Document[]> {
-    const query = { kind: "documents", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
+  async #page(prefix: string, after: string | null, limit: number): Promise<readonly MetadataEntry[]> {
+    const query = { kind: "metadata-list", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
     const result = await this.#backing.query(query);
-    this.#hasLog = result.kind === "documents";
-    return result.kind === "documents" ? result.documents : [];
+    this.#hasLog = result.kind === "metadata-list";
+    return result.kind === "metadata-list" ? result.entries : [];
   }
 }
 
 const keyOf = (id: string): string => SUBSCRIPTION_PREFIX + id;
 
-function toStored({ value, version }: Document): Stored {
+function toStored({ value, version }: MetadataEntry): Stored {
   return { subscription: decodeSubscription(value), version };
 }
 
 /** The result of a write, as `put` returns it. */
-function versionIn(outcome: OutcomeOf<DocumentCommand>): number | null {
-  if (outcome.kind === "documented") return outcome.version;
+function versionIn(outcome: OutcomeOf<MetadataCommand>): number | null {
+  if (outcome.kind === "metadata-set") return outcome.version;
   if (outcome.refusal.reason === "version-mismatch") return null;
-  throw new Error(`a document was refused: ${outcome.refusal.reason}`);
+  throw new Error(`a metadata entry was refused: ${outcome.refusal.reason}`);
 }
 
 function isEqual(a: Uint8Array, b: Uint8Array): boolean {

@@ -58,7 +58,11 @@ describe("an object that has lost its memory", () => {
       await stage.append("other");
       await stage.pass(60_000);
     }
-    expect(stage.backing.queries.map(({ kind }) => kind)).toEqual(["documents", "documents", "documents"]);
+    expect(stage.backing.queries.map(({ kind }) => kind)).toEqual([
+      "metadata-list",
+      "metadata-list",
+      "metadata-list",
+    ]);
   });
 
   it("gives a claim the new stream that was reported before it read the subscriptions", async () => {

@@ -107,7 +107,7 @@ test("a new stream that both shards list is linked once", async () => {
 
 test.each([
   ["gets its log", isCommand("create")],
-  ["is stored", isCommand("document")],
+  ["is stored", isCommand("metadata")],
 ])("a shard reports if it splits off just before the first subscription %s", async (_, matches) => {
   nodes.events.push({ when: "before", matches, happen: () => nodes.split() });
   await stage.put("sub", pull);

@@ -329,7 +329,7 @@ it("a webhook is called with a signature that the published keys verify, also du
   expect(kids[2]).not.toBe(kids[0]);
   // The cluster has none of the keys, so its backups have none either.
   const written = stage.backing.commands.flatMap((command) =>
-    command.kind === "document" ? command.key : [],
+    command.kind === "metadata" ? command.key : [],
   );
   expect(new Set(written)).toEqual(new Set(["s:sub"]));
 });

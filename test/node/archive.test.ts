@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { ITEM_BYTES } from "../../src/core/log/documents.ts";
+import { ITEM_BYTES } from "../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import type { LogView } from "../../src/core/log/view.ts";

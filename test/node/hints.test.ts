@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { noLimits } from "../../src/core/log/documents.ts";
 import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
@@ -88,7 +88,7 @@ describe("a leader that loses its memory in each sleep", () => {
       expectedVersion: null,
     };
     const logs = ["a", SUBSCRIPTIONS_LOG].map((name) => createCommand(name));
-    const { host, hear, wake } = asleepAfter([...logs, { kind: "document", ...subscription }]);
+    const { host, hear, wake } = asleepAfter([...logs, { kind: "metadata", ...subscription }]);
     wake(appendTo("a"));
     expect(host.told).toMatchObject([{ names: ["a"] }]);
     hear(false);

@@ -57,14 +57,14 @@ describe("what is under way in a node", () => {
     expect(leader.host.alarmAt).not.toBeNull();
   });
 
-  it("counts the records that come with a new log, and documents", () => {
+  it("counts the records that come with a new log, and metadata entries", () => {
     const leader = leading();
     const bytes = new Uint8Array(100_000);
     const batch = { count: 1, records: bytes };
-    const document = { kind: "document", name: "a", key: "k", value: bytes, expectedVersion: null } as const;
+    const metadata = { kind: "metadata", name: "a", key: "k", value: bytes, expectedVersion: null } as const;
     leader.ask({ kind: "command", command: createCommand("b", { batch }) });
     expect(load(leader)?.queuedBytes).toBeGreaterThan(100_000);
-    expect(leader.ask({ kind: "command", command: document })).toMatchObject(refused("busy"));
+    expect(leader.ask({ kind: "command", command: metadata })).toMatchObject(refused("busy"));
   });
 
   it("is nothing once its time is over, and the node serves again", () => {

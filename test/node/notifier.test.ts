@@ -7,9 +7,9 @@ import { Node } from "../../src/node/node.ts";
 import { append, create, Leader, options } from "./leader.ts";
 
 const command = (command: Command) => ({ kind: "command", command }) as const;
-const document = (key: string, value: Uint8Array | null) =>
-  command({ kind: "document", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion: null });
-const subscription = document("s:a", new Uint8Array([1]));
+const metadata = (key: string, value: Uint8Array | null) =>
+  command({ kind: "metadata", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion: null });
+const subscription = metadata("s:a", new Uint8Array([1]));
 
 /** A leader of a cluster of one, so that all is committed at once, with the log `a`. */
 function leaderOf(...requests: readonly ReturnType<typeof command>[]): Leader {
@@ -34,12 +34,12 @@ describe("a cluster without subscriptions", () => {
   it("tells nothing, and does not look for them with each append", () => {
     const leader = leaderOf(
       command(createCommand(SUBSCRIPTIONS_LOG)),
-      document("key:a", new Uint8Array([1])),
+      metadata("key:a", new Uint8Array([1])),
     );
     leader.run(append());
     let looks = 0;
     const { view } = leader.host.storage;
-    leader.host.storage.documents = () => {
+    leader.host.storage.listMetadata = () => {
       looks += 1;
       return [];
     };
@@ -55,7 +55,7 @@ describe("a cluster without subscriptions", () => {
 
   it("has none any more once the last is deleted", () => {
     const leader = watched();
-    leader.run(document("s:a", null));
+    leader.run(metadata("s:a", null));
     leader.run(append());
     expect(toldOf(leader)).toEqual([]);
   });
@@ -64,19 +64,19 @@ describe("a cluster without subscriptions", () => {
 describe("a leader of a cluster with subscriptions", () => {
   it("does not look for subscriptions again when one of them is written", () => {
     const leader = watched();
-    leader.host.storage.documents = () => expect.unreachable();
+    leader.host.storage.listMetadata = () => expect.unreachable();
     leader.run(subscription);
     leader.run(append());
     expect(toldOf(leader)).toEqual([["a"]]);
   });
 
   it("looks seldom whether the last is gone, while many are created and deleted", () => {
-    const leader = leaderOf(command(createCommand(SUBSCRIPTIONS_LOG)), document("s:z", Uint8Array.of(1)));
-    const looks = vi.spyOn(leader.host.storage, "documents");
+    const leader = leaderOf(command(createCommand(SUBSCRIPTIONS_LOG)), metadata("s:z", Uint8Array.of(1)));
+    const looks = vi.spyOn(leader.host.storage, "listMetadata");
     for (let at = 0; at < 300; at += 1)
-      for (const value of [Uint8Array.of(1), null]) leader.run(document(`s:${at}`, value));
+      for (const value of [Uint8Array.of(1), null]) leader.run(metadata(`s:${at}`, value));
     expect(looks.mock.calls.length).toBeLessThan(110);
-    leader.run(document("s:z", null));
+    leader.run(metadata("s:z", null));
     leader.host.pass(10_000);
     leader.run(append());
     expect(toldOf(leader)).toEqual([]);
@@ -108,7 +108,7 @@ describe("a leader of a cluster with subscriptions", () => {
 
   it("tells nothing of what subscriptions write themselves", () => {
     const leader = watched();
-    leader.run(document("s:a", new Uint8Array([2])));
+    leader.run(metadata("s:a", new Uint8Array([2])));
     leader.run(command(createCommand("_other")));
     expect(toldOf(leader)).toEqual([]);
   });
@@ -147,7 +147,7 @@ describe("a leader of a cluster with subscriptions", () => {
     const leader = watched();
     leader.run(append());
     answer(leader, false);
-    leader.run(document("s:a", null));
+    leader.run(metadata("s:a", null));
     leader.ring(1_000);
     expect([leader.host.alarmAt, toldOf(leader).length]).toEqual([nextSweep(leader), 1]);
   });

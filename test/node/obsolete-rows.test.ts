@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { APP_SNAPSHOT_KEY } from "../../src/core/log/documents.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { APP_SNAPSHOT_KEY } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
@@ -41,8 +41,8 @@ const slackBytes = 524_288;
 
 const long = (round: number): string => `${round}`.padStart(255, "0");
 
-const document = (name: string, key: string, value: Uint8Array | null): Command => ({
-  ...{ kind: "document", name, key, value },
+const metadata = (name: string, key: string, value: Uint8Array | null): Command => ({
+  ...{ kind: "metadata", name, key, value },
   expectedVersion: null,
 });
 
@@ -58,7 +58,7 @@ const replacements: Readonly<Record<string, (round: number) => Command>> = {
     const fence = { kind: "fence", name: "a", token: long(round) } as const;
     return round % 2 === 0 ? fence : createCommand("a", { existing: "set", settings });
   },
-  "a subscription": () => document(SUBSCRIPTIONS_LOG, `${SUBSCRIPTION_PREFIX}s`, new Uint8Array(2_000)),
+  "a subscription": () => metadata(SUBSCRIPTIONS_LOG, `${SUBSCRIPTION_PREFIX}s`, new Uint8Array(2_000)),
 };
 
 it.each(Object.entries(replacements))(
@@ -75,7 +75,7 @@ it.each(Object.entries(replacements))(
 );
 
 it.each([
-  ["deleted", document("a", APP_SNAPSHOT_KEY, null)],
+  ["deleted", metadata("a", APP_SNAPSHOT_KEY, null)],
   ["replaced by a small one", snapshotOf("a", 2, "x")],
 ])("a large snapshot that is %s gives its room back, although nothing else is written", (_, command) => {
   const node = new Restarting();

@@ -135,13 +135,13 @@ it("a description counts the bytes that are left", () => {
   expect(bytes([...source, { kind: "trim", name: "a", before: 6 }])).toBe(0);
 });
 
-it("documents are those of the log, by their keys", () => {
+it("metadata entries are those of the log, by their keys", () => {
   const set = (key: string): Command => {
-    return { kind: "document", name: "a", key, value: Uint8Array.of(1), expectedVersion: null };
+    return { kind: "metadata", name: "a", key, value: Uint8Array.of(1), expectedVersion: null };
   };
   const commands = [createCommand("a"), set("c:b"), set("c:a"), set("d")];
-  const query = { kind: "documents", name: "a", prefix: "c:", after: null, limit: 9 } as const;
-  expect(asked(commands, query)).toMatchObject({ documents: [{ key: "c:a" }, { key: "c:b", version: 2 }] });
+  const query = { kind: "metadata-list", name: "a", prefix: "c:", after: null, limit: 9 } as const;
+  expect(asked(commands, query)).toMatchObject({ entries: [{ key: "c:a" }, { key: "c:b", version: 2 }] });
 });
 
 it("the ends of many logs are those of the logs that are there, forks and trimmed ones included", () => {

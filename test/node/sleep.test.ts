@@ -145,7 +145,7 @@ test("a cluster stays awake until the dispatcher has got the notifications, beca
   };
   for (const one of [
     createCommand(SUBSCRIPTIONS_LOG),
-    { kind: "document", ...subscription } as const,
+    { kind: "metadata", ...subscription } as const,
     createCommand("a"),
   ]) {
     trio.ask(1, { kind: "command", command: one });

@@ -133,7 +133,7 @@ describe("a split", () => {
     const fenced = (token: string): Command => ({ kind: "fence", name: high, token });
     const deleted: Command = { kind: "delete", name: otherHigh };
     const removed: Command = {
-      kind: "document",
+      kind: "metadata",
       name: high,
       key: "c:gone",
       value: null,

@@ -73,7 +73,7 @@ describe("while the storage of a follower is full, the leader", () => {
     ["the record of a backup", createCommand(BACKUPS_LOG)],
     [
       "the limits of a tenant",
-      { kind: "document", name: TENANTS_LOG, key: "a", value: new Uint8Array(1), expectedVersion: null },
+      { kind: "metadata", name: TENANTS_LOG, key: "a", value: new Uint8Array(1), expectedVersion: null },
     ],
   ])("takes %s, also the first time", (_, command) => {
     const leader = leaderBeside(highWaterMark + 1);

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { ALIASES_LOG, TENANTS_LOG } from "../../src/core/log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   encodeLimits,
   ITEM_BYTES,
   type Limits,
   noLimits,
-} from "../../src/core/log/documents.ts";
-import { ALIASES_LOG, TENANTS_LOG } from "../../src/core/log/limits.ts";
+} from "../../src/core/log/metadata.ts";
 import { aliasCommand } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
@@ -33,7 +33,7 @@ const command = (sent: Command, tenant = "", limits?: Partial<Limits>): Request 
 
 const limitOf = (key: string, limits: Partial<Limits>): Command => {
   const value = encodeLimits({ ...noLimits, ...limits });
-  return { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null };
+  return { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null };
 };
 
 const consumer = (name: string, id: string): Command => ({
@@ -101,7 +101,7 @@ it("a snapshot counts towards its tenant's bytes with its size, until it is repl
   ]);
   expect(node.usage("a").bytes - empty - ITEM_BYTES).toBeCloseTo(8_540, -2);
   expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("bytes-limit");
-  node.send({ kind: "document", name: "a", key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null });
+  node.send({ kind: "metadata", name: "a", key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null });
   expect(node.usage("a").bytes).toBe(empty + ITEM_BYTES);
   expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("consumer");
 });
@@ -152,14 +152,14 @@ describe("the time of a node", () => {
     });
   });
 
-  it("is charged for the removed documents that a read steps over", () => {
+  it("is charged for the removed metadata entries that a read steps over", () => {
     const node = new Shared();
     for (let at = 0; at < 100; at += 1)
       for (const value of [Uint8Array.of(1), null])
-        node.send({ kind: "document", name: "a", key: `c${at}`, value, expectedVersion: null });
-    const query = { kind: "documents", name: "a", prefix: "c", after: null, limit: 1 } as const;
+        node.send({ kind: "metadata", name: "a", key: `c${at}`, value, expectedVersion: null });
+    const query = { kind: "metadata-list", name: "a", prefix: "c", after: null, limit: 1 } as const;
     const answer = node.run({ ...page({ at: "tail" }), query, tenant: "a" });
-    expect(answer).toMatchObject({ result: { documents: [] } });
+    expect(answer).toMatchObject({ result: { entries: [] } });
     expect(node.workMs("a")).toBeGreaterThan(9);
   });
 

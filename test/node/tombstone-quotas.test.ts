@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ITEM_BYTES, noLimits } from "../../src/core/log/documents.ts";
 import { PRODUCER_MEMORY_MS, SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { ITEM_BYTES, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
@@ -106,7 +106,7 @@ it("the id of a subscription counts, also after its deletion, and can be used ag
   const node = new Limited();
   const put = (id: string, value: Uint8Array | null = new Uint8Array(9)) =>
     node.send({
-      kind: "document",
+      kind: "metadata",
       name: SUBSCRIPTIONS_LOG,
       key: SUBSCRIPTION_PREFIX + id,
       value,

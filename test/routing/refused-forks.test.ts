@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { type Limits, noLimits } from "../../src/core/log/documents.ts";
+import { type Limits, noLimits } from "../../src/core/log/metadata.ts";
 import { aliasOf } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { CreateCommand } from "../../src/core/log/types.ts";

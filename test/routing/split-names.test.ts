@@ -19,7 +19,7 @@ import {
 beforeEach(beginScene);
 
 describe("a fork", () => {
-  const isAlias = isCommand("document");
+  const isAlias = isCommand("metadata");
 
   test.each([
     ["its name moves before the alias is written", middle, high, "main", isAlias],

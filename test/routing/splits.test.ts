@@ -103,7 +103,7 @@ describe("a tenant", () => {
     "gets its limits in a shard that splits off just %s they are stored",
     async (when) => {
       nodes.events.push({ when: "before", matches: isCommand("create"), happen: () => nodes.fleet.pass(50) });
-      nodes.events.push({ when, matches: isCommand("document"), happen: splitInSight });
+      nodes.events.push({ when, matches: isCommand("metadata"), happen: splitInSight });
       expect((await limit(5)).status).toBe(200);
       for (const node of ["main/1", "main~8/1"]) expectLimit(node, 5);
     },

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/documents.ts";
+import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
@@ -101,7 +101,7 @@ const commit = (at: number): Command => ({
 
 const queries: readonly Query[] = [
   { kind: "page", name, from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 9_000, waitMs: 0 },
-  { kind: "documents", name, prefix: CONSUMER_PREFIX, after: null, limit: 200 },
+  { kind: "metadata-list", name, prefix: CONSUMER_PREFIX, after: null, limit: 200 },
   { kind: "usage", prefix: name, after: null },
 ];
 
@@ -139,11 +139,11 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
     }
   }));
 
-it("a list of documents does not read those that were removed long ago", () =>
+it("a list of metadata entries does not read those that were removed long ago", () =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage, { tailEntries: 10 });
     const set = (key: string, value: Uint8Array | null): Command => ({
-      kind: "document",
+      kind: "metadata",
       name,
       key,
       value,
@@ -156,10 +156,9 @@ it("a list of documents does not read those that were removed long ago", () =>
       commands: [createCommand(name), ...removed, set("last", Uint8Array.of(1))],
     });
     cluster.rest();
-    const query = { kind: "documents", name, prefix: "", after: null, limit: 1 } as const;
+    const query = { kind: "metadata-list", name, prefix: "", after: null, limit: 1 } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-    const list = () =>
-      expect(cluster.ask(request)).toMatchObject({ result: { documents: [{ key: "last" }] } });
+    const list = () => expect(cluster.ask(request)).toMatchObject({ result: { entries: [{ key: "last" }] } });
     expect(cluster.rowsOf(list)).toBeLessThan(100);
   }));
 

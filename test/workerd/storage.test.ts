@@ -75,7 +75,7 @@ describe("sqlite", () => {
       const keys = ["a\u0000b", "\ud800", "b\udfffc", "é😀"];
       const value = Uint8Array.of(1);
       const commands = keys.map(
-        (key) => ({ kind: "document", name: "a", key, value, expectedVersion: null }) as const,
+        (key) => ({ kind: "metadata", name: "a", key, value, expectedVersion: null }) as const,
       );
       run(storage, commands, { term: 2 });
       expect(storage.check(toIndex(0), toIndex(9), 9_000, 99)).toBe(9);

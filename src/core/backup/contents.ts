@@ -1,3 +1,5 @@
+import { batchOf } from "../log/entry-codec.ts";
+import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   CONSUMER_PREFIX,
@@ -6,18 +8,16 @@ import {
   decodeLimits,
   hasLimits,
   type Limits,
-} from "../log/documents.ts";
-import { batchOf } from "../log/entry-codec.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
+} from "../log/metadata.ts";
 import { firstSlotOf, hasSlot, holds, shardIdOf, slotOf } from "../log/slot.ts";
 import {
   type Ancestor,
-  type DocumentEntry,
   type LogEntry,
   type LogId,
   type LogState,
   type ProducerTuple,
   type Seq,
+  type SetMetadataEntry,
   toSeq,
 } from "../log/types.ts";
 import { type FoundLog, type Span, withoutGaps } from "./found-logs.ts";
@@ -40,7 +40,7 @@ export interface Contents {
   readonly shards: readonly WholeShard[];
   /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
-  /** The newest document of each subscription, by id. */
+  /** The newest metadata entry of each subscription, by id. */
   readonly subscriptions: ReadonlyMap<string, Uint8Array>;
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
@@ -85,13 +85,13 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Moment
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
-  const documentsOf = (log: string) => [...(counted.find(({ name }) => name === log)?.documents ?? [])];
+  const metadataOf = (log: string) => [...(counted.find(({ name }) => name === log)?.metadata ?? [])];
   const subscriptions = new Map(
-    documentsOf(SUBSCRIPTIONS_LOG)
+    metadataOf(SUBSCRIPTIONS_LOG)
       .filter(([key]) => key.startsWith(SUBSCRIPTION_PREFIX))
       .map(([key, value]) => [key.slice(SUBSCRIPTION_PREFIX.length), value]),
   );
-  const limits = documentsOf(TENANTS_LOG)
+  const limits = metadataOf(TENANTS_LOG)
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   // A log from after the moment takes no name from another one.
@@ -134,8 +134,8 @@ class Incarnation {
   readonly shard: string;
   readonly id: LogId;
   name: string | null = null;
-  /** The documents that are not consumers, by key. */
-  readonly documents = new Map<string, Uint8Array>();
+  /** The metadata entries that are not consumers, by key. */
+  readonly metadata = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
   /** The rows up to the moment that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
@@ -184,9 +184,9 @@ class Incarnation {
   }
 
   add({ entry, index }: LogRow, late: boolean): void {
-    if (entry.kind === "document") {
+    if (entry.kind === "metadata") {
       if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
-      if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#document(entry);
+      if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#addMetadata(entry);
       else if (!late)
         this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
@@ -221,13 +221,13 @@ class Incarnation {
     return end;
   }
 
-  /** Adds a document, even a late one: a consumer's position can't be known as of an earlier moment. */
-  #document({ key, value }: DocumentEntry): void {
+  /** Adds a metadata entry, even a late one: a consumer's position can't be known as of an earlier moment. */
+  #addMetadata({ key, value }: SetMetadataEntry): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
-      if (value === null) this.documents.delete(key);
+      if (value === null) this.metadata.delete(key);
       // The value is copied, because it is a part of a large frame.
-      else this.documents.set(key, value.slice());
+      else this.metadata.set(key, value.slice());
       return;
     }
     const consumer = key.slice(CONSUMER_PREFIX.length);

@@ -1,6 +1,6 @@
-import { decodeAppSnapshot } from "../log/documents.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
+import { decodeAppSnapshot } from "../log/metadata.ts";
 import { decodeRecords, encodeRecords } from "../log/records.ts";
 import { isIncomplete, isRule, plainSettings } from "../log/state.ts";
 import {
@@ -111,7 +111,7 @@ class Replay {
   *snapshot(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
     const target = this.#sources.get(logKey(shard, log))?.target;
     if (target?.log.snapshotRow !== index || target.log.deleted) return;
-    if (entry.kind === "document" && entry.value !== null)
+    if (entry.kind === "metadata" && entry.value !== null)
       yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
   }
 

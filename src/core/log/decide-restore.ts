@@ -1,4 +1,4 @@
-import { documentEntry } from "./decide-document.ts";
+import { metadataChange } from "./decide-metadata.ts";
 import {
   alteration,
   answer,
@@ -11,7 +11,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
-import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./documents.ts";
+import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
 import { type Home, holds, slotOfLog, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
@@ -167,13 +167,13 @@ function restoreConsumer({ consumer, position }: ConsumerStep, subject: Subject)
   const { seq: tail } = subject.tail;
   if (position > tail) return refuse({ reason: "beyond-tail", tail });
   const value = encodeConsumer({ position, lease: null });
-  return proposed(documentEntry(subject, consumerKey(consumer), value), tail);
+  return proposed(metadataChange(subject, consumerKey(consumer), value), tail);
 }
 
 function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
-  return proposed(documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
+  return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {

@@ -13,8 +13,8 @@ import {
   consumerChangedAt,
   decideAppSnapshot,
   decideConsumer,
-  decideDocument,
-} from "./decide-document.ts";
+  decideMetadata,
+} from "./decide-metadata.ts";
 import { decideRestore } from "./decide-restore.ts";
 import {
   alteration,
@@ -79,10 +79,10 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (incarnation.state.isAutoCreated && mayAutoCreate(command)) return false;
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
-  if (command.kind === "document" && isNewer(view.documentChangedAt(incarnation.id, command.key)))
+  if (command.kind === "metadata" && isNewer(view.metadataChangedAt(incarnation.id, command.key)))
     return true;
   // The logs of the tenants and of the aliases have only one incarnation.
-  if (command.kind === "document" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
+  if (command.kind === "metadata" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
   const { changedAt } = incarnation.state;
   const times = [changedAt.incarnation];
   if (command.kind === "fence") times.push(changedAt.fencingToken);
@@ -140,8 +140,8 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
       return propose(deletion(subject), () => ({ kind: "deleted" }));
     case "consumer":
       return decideConsumer(command, subject);
-    case "document":
-      return decideDocument(command, subject);
+    case "metadata":
+      return decideMetadata(command, subject);
     case "snapshot":
       return decideAppSnapshot(command, subject);
   }

@@ -25,7 +25,7 @@ const tags = {
   append: 1,
   delete: 2,
   alter: 3,
-  document: 4,
+  metadata: 4,
   archive: 5,
 } as const satisfies Readonly<Record<LogEntry["kind"], number>>;
 
@@ -57,7 +57,7 @@ const codecs = {
   }),
   delete: tuple({ name: toText, ...position, state }),
   alter: tuple({ name: toText, ...position, trims: toBoolean, state, producer: nullable(producerCodec) }),
-  document: tuple({ ...position, key: toText, value: nullable(toBytes) }),
+  metadata: tuple({ ...position, key: toText, value: nullable(toBytes) }),
   archive: tuple({ name: toText, ...position, state, segment }),
 };
 
@@ -78,15 +78,15 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
       return [...codecs.alter.write(entry), ...batchFields(entry.batch)];
     case "delete":
       return codecs.delete.write(entry);
-    case "document":
-      return codecs.document.write(entry);
+    case "metadata":
+      return codecs.metadata.write(entry);
     case "archive":
       return codecs.archive.write(entry);
   }
 }
 
-/** Whether the data of an entry holds a document. The tag follows the length of the packed list and the format, one byte each. */
-export const isDocument = (data: Uint8Array): boolean => data[2] === tags.document;
+/** Whether the data of a Raft entry sets metadata. The tag follows the length of the packed list and the format, one byte each. */
+export const isMetadata = (data: Uint8Array): boolean => data[2] === tags.metadata;
 
 const batchFields = (batch: Batch | null): readonly unknown[] =>
   batch === null ? [] : [batch.count, batch.records];
@@ -120,8 +120,8 @@ function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly 
       return { kind, timestamp, ...codecs.alter.read(fields), batch: toBatch(fields.slice(7)) };
     case "delete":
       return { kind, timestamp, ...codecs.delete.read(fields) };
-    case "document":
-      return { kind, timestamp, ...codecs.document.read(fields) };
+    case "metadata":
+      return { kind, timestamp, ...codecs.metadata.read(fields) };
     case "archive":
       return { kind, timestamp, ...codecs.archive.read(fields) };
   }

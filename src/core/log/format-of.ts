@@ -7,7 +7,7 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
   append: firstFormat,
   delete: firstFormat,
   alter: firstFormat,
-  document: firstFormat,
+  metadata: firstFormat,
   archive: firstFormat,
 };
 

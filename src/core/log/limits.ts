@@ -58,19 +58,19 @@ export const LEASE_MS_MAX = 86_400_000;
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
-/** The log whose documents are the subscriptions of its cluster. */
+/** The log whose metadata entries are the subscriptions of its cluster. */
 export const SUBSCRIPTIONS_LOG = "_subscriptions";
 
 /** An empty log that the first backup of a cluster creates. */
 export const BACKUPS_LOG = "_backups";
 
-/** The log whose documents are the limits of tenants. */
+/** The log whose metadata entries are the limits of tenants. */
 export const TENANTS_LOG = "_tenants";
 
-/** The log whose documents are aliases. An alias says that a name belongs to another shard (decision 24). */
+/** The log whose metadata entries are aliases. An alias says that a name belongs to another shard (decision 24). */
 export const ALIASES_LOG = "_aliases";
 
-/** The log whose documents are the steps of a shard's splits (decision 25). */
+/** The log whose metadata entries are the steps of a shard's splits (decision 25). */
 export const SHARDS_LOG = "_shards";
 
 /** The logs that clients do not see. No split moves them: each shard can have its own. */

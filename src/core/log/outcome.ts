@@ -10,7 +10,7 @@ export type Outcome =
   /** Null: there is no such consumer, and there was nothing to do. */
   | { readonly kind: "consumer"; readonly consumer: Consumer | null }
   /** `version` is the version to expect in the next write; 0 if there is no value any more. */
-  | { readonly kind: "documented"; readonly version: number }
+  | { readonly kind: "metadata-set"; readonly version: number }
   /** `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was there. */
   | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
   /** `tail` is the position of the log's next record. `whole`: nothing is missing any more. */
@@ -27,7 +27,7 @@ export const outcomeKinds = {
   renew: "altered",
   delete: "deleted",
   consumer: "consumer",
-  document: "documented",
+  metadata: "metadata-set",
   snapshot: "snapshot",
   restore: "restored",
 } as const satisfies Readonly<Record<Command["kind"], Outcome["kind"]>>;
@@ -151,7 +151,7 @@ export type Refusal =
       readonly producerSeq: number;
       readonly closed: boolean;
     }
-  /** A batch or a document is too large. */
+  /** A batch or a metadata entry is too large. */
   | { readonly reason: "batch-too-large"; readonly bytes: number; readonly bytesMax: number }
   /** A position beyond the tail. */
   | { readonly reason: "beyond-tail"; readonly tail: Seq }

@@ -2,7 +2,7 @@ import crc32c from "crc-32/crc32c.js";
 import type { Identity } from "../raft/configuration.ts";
 import { ALIASES_LOG, systemLogs } from "./limits.ts";
 import { pack, toNatural, unpack } from "./packed.ts";
-import type { DocumentCommand } from "./types.ts";
+import type { MetadataCommand } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
 /** The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots (decision 23). */
@@ -105,15 +105,15 @@ export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "sh
   return { from, until: from - (from % share) + share };
 }
 
-/** The command that lets a name lead to a slot. An alias is a document whose key is that name. */
-export function aliasCommand(name: string, slot: number): DocumentCommand {
-  return { kind: "document", name: ALIASES_LOG, key: name, value: pack([slot]), expectedVersion: null };
+/** The command that lets a name lead to a slot. An alias is a metadata entry whose key is that name. */
+export function aliasCommand(name: string, slot: number): MetadataCommand {
+  return { kind: "metadata", name: ALIASES_LOG, key: name, value: pack([slot]), expectedVersion: null };
 }
 
 /** The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws `CodecError`. */
 export function aliasOf(name: string, view: LogView): number | null {
   const aliases = view.incarnation(ALIASES_LOG);
-  const alias = aliases && view.document(aliases.id, name);
+  const alias = aliases && view.metadata(aliases.id, name);
   return alias && toNatural(unpack(alias.value)[0]);
 }
 

@@ -1,10 +1,10 @@
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
-import { decodeLogEntry, isDocument } from "./entry-codec.ts";
+import { decodeLogEntry, isMetadata } from "./entry-codec.ts";
 import { pack, toList, toNatural, toText, unpack } from "./packed.ts";
-import type { Document } from "./view.ts";
+import type { MetadataEntry } from "./view.ts";
 
 /**
- * The steps of a split (decision 25). Each is a document of its own in `SHARDS_LOG`, so its version is the index of the step.
+ * The steps of a split (decision 25). Each is a metadata entry of its own in `SHARDS_LOG`, so its version is the index of the step.
  *
  * - `planned`: the nodes of the new shard copy the old shard's rows.
  * - `split`: from this entry on, the slots belong to the new shard.
@@ -37,10 +37,10 @@ export interface Split extends SplitPoint {
 /** The index of a step that has not happened. It compares as later than any entry. */
 export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 
-/** The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other document has such a key. */
+/** The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other metadata entry has such a key. */
 export const STEP_PREFIX = "g#";
 
-/** The key of a step's document. */
+/** The key of a step's metadata entry. */
 export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
@@ -50,10 +50,10 @@ export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters"
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
 
-/** The splits that the documents of `SHARDS_LOG` describe, in the order of their plans. Throws `CodecError`. */
-export function splitsIn(documents: readonly Document[]): readonly Split[] {
+/** The splits that the metadata entries of `SHARDS_LOG` describe, in the order of their plans. Throws `CodecError`. */
+export function splitsIn(entries: readonly MetadataEntry[]): readonly Split[] {
   const splits = new Map<number, Split>();
-  for (const { key, value, version, timestamp } of documents.toSorted((a, b) => a.version - b.version)) {
+  for (const { key, value, version, timestamp } of entries.toSorted((a, b) => a.version - b.version)) {
     const [slot, step = ""] = key.slice(STEP_PREFIX.length).split(":");
     const [at, fields] = [Number(slot), unpack(value)];
     const before = splits.get(at) ?? planOf(at, fields);
@@ -72,8 +72,8 @@ function planOf(at: number, [regions, voters]: readonly unknown[]): Split {
   return { ...plan, leader: null, steps, timestamp: 0 };
 }
 
-/** Whether the data of an entry is a step. Only documents are decoded, because every written entry is checked. */
+/** Whether the data of an entry is a step. Only metadata entries are decoded, because every written entry is checked. */
 export function isStep(data: Uint8Array): boolean {
-  const entry = isDocument(data) ? decodeLogEntry(data) : null;
-  return entry?.kind === "document" && entry.key.startsWith(STEP_PREFIX);
+  const entry = isMetadata(data) ? decodeLogEntry(data) : null;
+  return entry?.kind === "metadata" && entry.key.startsWith(STEP_PREFIX);
 }

@@ -138,7 +138,7 @@ export type Command =
   | RenewCommand
   | DeleteCommand
   | ConsumerCommand
-  | DocumentCommand
+  | MetadataCommand
   | AppSnapshotCommand
   | RestoreCommand;
 
@@ -262,13 +262,13 @@ export interface ConsumerCommand {
   readonly leaseMs: number | null;
 }
 
-/** Sets a document, a value of a log that is not a record. Null removes it. */
-export interface DocumentCommand {
-  readonly kind: "document";
+/** Sets a metadata entry, a value of a log that is not a record. Null removes it. */
+export interface MetadataCommand {
+  readonly kind: "metadata";
   readonly name: string;
   readonly key: string;
   readonly value: Uint8Array | null;
-  /** Only if this is the document's version; 0: only if the document does not exist; null: any. */
+  /** Only if this is the metadata entry's version; 0: only if it does not exist; null: any. */
   readonly expectedVersion: number | null;
 }
 
@@ -363,7 +363,7 @@ export type FinalState = Omit<
 >;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
-export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | DocumentEntry | ArchiveEntry;
+export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | SetMetadataEntry | ArchiveEntry;
 
 interface EntryBase {
   /** The leader's clock, ms since the epoch. Never decreases within a log. */
@@ -410,8 +410,9 @@ export interface DeleteEntry extends EntryBase {
   readonly state: LogState;
 }
 
-export interface DocumentEntry extends EntryBase {
-  readonly kind: "document";
+/** The Raft entry that sets or removes one `MetadataEntry`. */
+export interface SetMetadataEntry extends EntryBase {
+  readonly kind: "metadata";
   readonly log: LogId;
   readonly key: string;
   /** Null: it is removed. */

@@ -39,8 +39,8 @@ export interface BatchPosition {
   readonly bytes: number;
 }
 
-/** A value of a log that is not a record. */
-export interface Document {
+/** One key of a log's metadata, with its value: a consumer, for example. A `SetMetadataEntry` in the Raft log changes it. */
+export interface MetadataEntry {
   readonly key: string;
   readonly value: Uint8Array;
   /** The Raft index of the entry that set it. */
@@ -70,9 +70,9 @@ export interface LogView {
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
   /** The oldest batch of an incarnation that has a row, if that row is kept only for its producer. Nodes can differ in this. */
   oldestTombstone(log: LogId): ProducerBatch | null;
-  document(log: LogId, key: string): Document | null;
-  /** When a document was last set or removed, ms since the epoch; 0: never. */
-  documentChangedAt(log: LogId, key: string): number;
+  metadata(log: LogId, key: string): MetadataEntry | null;
+  /** When a metadata entry was last set or removed, ms since the epoch; 0: never. */
+  metadataChangedAt(log: LogId, key: string): number;
 }
 
 /** Whether living forks, or forks of forks, still read from this log. For `known`, see `firstNeeded`. */

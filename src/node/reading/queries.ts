@@ -1,5 +1,5 @@
-import { appSnapshotOf, storedQuotas } from "../../core/log/documents.ts";
 import { decodeLogEntry } from "../../core/log/entry-codec.ts";
+import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
 import { isIncomplete } from "../../core/log/state.ts";
 import type { Span } from "../../core/log/sweep.ts";
@@ -10,13 +10,13 @@ import type {
   Archived,
   ArchivedQuery,
   Description,
-  Documents,
   Exported,
   ExportedBatch,
   ExportQuery,
   LogEnds,
   Logs,
   LogsQuery,
+  MetadataList,
   Page,
   PageQuery,
   PageStart,
@@ -29,7 +29,7 @@ import type {
 import { BlockCache } from "../archive/block-cache.ts";
 import { BlocksMissing, endOf, lost, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
-import type { DocumentRange, LogHead, NameRange, Room, Storage } from "../storage/contract.ts";
+import type { LogHead, MetadataRange, NameRange, Room, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
 
 /** The most names that one answer scans. Meanwhile the node does nothing else. */
@@ -96,8 +96,8 @@ export function evaluate(
       return page(query, incarnation, reading);
     case "describe":
       return describe({ incarnation, tail: view.tail(log) });
-    case "documents":
-      return documentsIn({ ...query, log, upTo }, storage);
+    case "metadata-list":
+      return metadataIn({ ...query, log, upTo }, storage);
     case "export":
       return exported(query, incarnation, reading);
   }
@@ -126,10 +126,10 @@ function asSeen(log: Incarnation): Incarnation {
   return earliest === log.state.earliest ? log : { ...log, state: { ...log.state, earliest } };
 }
 
-function documentsIn(range: DocumentRange, storage: Storage): Documents {
+function metadataIn(range: MetadataRange, storage: Storage): MetadataList {
   let removed = 0;
-  const documents = storage.documents({ ...range, onRemoved: () => removed++ });
-  return { kind: "documents", log: range.log, documents, ...(removed > 0 && { removed }) };
+  const entries = storage.listMetadata({ ...range, onRemoved: () => removed++ });
+  return { kind: "metadata-list", log: range.log, entries, ...(removed > 0 && { removed }) };
 }
 
 function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: Index, slots: Slots): Rows {

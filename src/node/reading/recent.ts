@@ -137,9 +137,9 @@ export class RecentLogs implements LogView {
   readonly segments: LogView["segments"] = (...args) => this.#rows.segments(...args);
   readonly batch: LogView["batch"] = (...args) => this.#rows.batch(...args);
   readonly oldestTombstone: LogView["oldestTombstone"] = (...args) => this.#rows.oldestTombstone(...args);
-  readonly document: LogView["document"] = (...args) => this.#rows.document(...args);
-  readonly documentChangedAt: LogView["documentChangedAt"] = (...args) =>
-    this.#rows.documentChangedAt(...args);
+  readonly metadata: LogView["metadata"] = (...args) => this.#rows.metadata(...args);
+  readonly metadataChangedAt: LogView["metadataChangedAt"] = (...args) =>
+    this.#rows.metadataChangedAt(...args);
 
   /**
    * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is read from its row.

@@ -1,4 +1,4 @@
-import type { Quota } from "../../core/log/documents.ts";
+import type { Quota } from "../../core/log/metadata.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";

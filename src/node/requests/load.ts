@@ -116,14 +116,14 @@ function bytesOf(request: Request): number {
 /** The bytes that a command takes of a node's room while it waits. */
 export const queuedBytesOf = (command: Command): number => overheadBytes + payloadBytes(command);
 
-/** The bytes of the records or the document in a command. */
+/** The bytes of the records or the metadata entry in a command. */
 export function payloadBytes(command: Command): number {
   switch (command.kind) {
     case "append":
       return command.records.byteLength;
     case "create":
       return command.batch?.records.byteLength ?? 0;
-    case "document":
+    case "metadata":
       return command.value?.byteLength ?? 0;
     case "snapshot":
       return command.value.byteLength;

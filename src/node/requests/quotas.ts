@@ -1,12 +1,4 @@
 import { compareUtf8 } from "../../core/log/bytes.ts";
-import {
-  documentGrowth,
-  ITEM_BYTES,
-  producerBytes,
-  type Quota,
-  storedQuotas,
-  type Usage,
-} from "../../core/log/documents.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
 import {
   ALIASES_LOG,
@@ -16,6 +8,14 @@ import {
   systemLogs,
   TENANTS_LOG,
 } from "../../core/log/limits.ts";
+import {
+  ITEM_BYTES,
+  metadataGrowth,
+  producerBytes,
+  type Quota,
+  storedQuotas,
+  type Usage,
+} from "../../core/log/metadata.ts";
 import { allSlots, hasSlot, holds, slotOf } from "../../core/log/slot.ts";
 import { autoCreates } from "../../core/log/state.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
@@ -43,7 +43,7 @@ const rememberedMax = 10_000;
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
 const hintedMax = 500;
 
-/** The system logs whose documents count for tenants, each with what stands before the tenant's name in a key. */
+/** The system logs whose metadata entries count for tenants, each with what stands before the tenant's name in a key. */
 const keyPrefixes = new Map([
   [ALIASES_LOG, ""],
   [SUBSCRIPTIONS_LOG, SUBSCRIPTION_PREFIX],
@@ -147,7 +147,7 @@ export class Quotas {
 
   #note(count: Count, name: string, entry: LogEntry): void {
     // A new log can free something too: it ends an expired one.
-    if (entry.kind === "document" ? entry.value === null : entry.kind !== "append") this.#doubt(count);
+    if (entry.kind === "metadata" ? entry.value === null : entry.kind !== "append") this.#doubt(count);
     if (count.upTo !== null && compareUtf8(name, count.upTo) > 0) return;
     add(count, growthOf(entry, this.#view));
     if (!("producer" in entry) || entry.producer?.seq !== 0) return;
@@ -202,7 +202,7 @@ export class Quotas {
 /** The name by whose prefixes an entry of this log counts. */
 function countedName(log: string, entry: LogEntry): string {
   const keyPrefix = keyPrefixes.get(log);
-  return keyPrefix !== undefined && entry.kind === "document" ? entry.key.slice(keyPrefix.length) : log;
+  return keyPrefix !== undefined && entry.kind === "metadata" ? entry.key.slice(keyPrefix.length) : log;
 }
 
 function add(count: Count, { logs, bytes }: Usage): void {
@@ -229,7 +229,7 @@ function growthMax(commands: readonly Command[], view: LogView): Usage {
 
 /** What an entry adds. `view` does not include the entry. This function reads only what the decision has just read. */
 function growthOf(entry: LogEntry, view: LogView): Usage {
-  if (entry.kind === "document") return { logs: 0, bytes: documentGrowth(entry, view) };
+  if (entry.kind === "metadata") return { logs: 0, bytes: metadataGrowth(entry, view) };
   const logs = entry.kind === "create" ? 1 : 0;
   const isNewName = entry.kind === "create" && view.incarnation(entry.name) === null;
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
@@ -255,24 +255,24 @@ export function usageOf(
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
   let [logs, bytes] = [0, (ownAliases.length + subscriptions.filter(isInPart).length) * ITEM_BYTES];
-  for (const { documents, appSnapshotBytes, hasForks, ...head } of holdings) {
+  for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of holdings) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
-    // The rows of a log's documents and producers are removed only with its last record.
+    // The rows of a log's metadata entries and producers are removed only with its last record.
     if (!deleted || Number.isFinite(first))
-      bytes += documents * ITEM_BYTES + appSnapshotBytes + head.producerBytes;
+      bytes += metadataKeys * ITEM_BYTES + appSnapshotBytes + head.producerBytes;
   }
   const rows = found.reduce(
-    (sum, { documents }) => sum + 1 + documents,
+    (sum, { metadataKeys }) => sum + 1 + metadataKeys,
     aliases.length + subscriptions.length + needed.size * forkRows,
   );
   return { kind: "usage", logs, bytes, rows, next };
 }
 
-/** The names in a range that have or had a document in one of the logs of `keyPrefixes`. */
+/** The names in a range that have or had a metadata entry in one of the logs of `keyPrefixes`. */
 function namesInKeys(systemLog: string, range: NameRange, storage: Storage): readonly string[] {
   const log = storage.view(range.upTo).incarnation(systemLog)?.id;
   if (log === undefined) return [];

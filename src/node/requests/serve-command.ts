@@ -1,10 +1,10 @@
 import { decide, isOvertaken } from "../../core/log/decide.ts";
 import { canJoin, joined, jointsOf, partOf } from "../../core/log/decide-append.ts";
 import type { Proposal } from "../../core/log/decision.ts";
-import type { Quota } from "../../core/log/documents.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
 import { formatOf } from "../../core/log/format-of.ts";
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts";
+import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
 import { autoCreates } from "../../core/log/state.ts";
 import type { Command, LogEntry } from "../../core/log/types.ts";
@@ -118,8 +118,8 @@ function propose(
   parts.write();
   parts.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
-  if (entry.kind === "document" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
-    parts.notifier.documented(index, entry.value === null);
+  if (entry.kind === "metadata" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
+    parts.notifier.metadataChanged(index, entry.value === null);
   if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) parts.notifier.marked(index);
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {

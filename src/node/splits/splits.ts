@@ -13,7 +13,7 @@ import { toLogEntry } from "../storage/row.ts";
 /** The most rows of one pulled page. */
 const pulledRowsMax = 2_000;
 
-/** The system logs whose documents a new shard inherits. */
+/** The system logs whose metadata entries a new shard inherits. */
 const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG];
 
 /**
@@ -151,7 +151,7 @@ function slotsIn(request: Request): readonly number[] {
   if (request.kind !== "command" && request.kind !== "commands") return [];
   // An alias belongs to the shard of the name that it is for.
   return (request.kind === "command" ? [request.command] : request.commands).flatMap((command) =>
-    command.kind === "document" && command.name === ALIASES_LOG
+    command.kind === "metadata" && command.name === ALIASES_LOG
       ? slotOf(command.key)
       : slotOfLog(command.name),
   );

@@ -278,7 +278,7 @@ export class Splitter {
 
   #write(at: number, step: Step, value = encodeStep()): boolean {
     const key = stepKey(at, step);
-    return this.#carryOut({ kind: "document", name: SHARDS_LOG, key, value, expectedVersion: 0 });
+    return this.#carryOut({ kind: "metadata", name: SHARDS_LOG, key, value, expectedVersion: 0 });
   }
 
   /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */

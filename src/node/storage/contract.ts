@@ -1,5 +1,5 @@
 import type { LogId, Seq } from "../../core/log/types.ts";
-import type { Document, Incarnation, LogView, Tail } from "../../core/log/view.ts";
+import type { Incarnation, LogView, MetadataEntry, Tail } from "../../core/log/view.ts";
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type {
@@ -56,7 +56,7 @@ export interface Storage extends LogReader {
   ownerOf(index: Index): RowOwner | null;
   /**
    * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
-   * enough states and documents are replaced.
+   * enough states and metadata are replaced.
    */
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
@@ -75,12 +75,12 @@ export interface Storage extends LogReader {
   heads(names: readonly string[], upTo: Index): readonly LogHead[];
   /** The newest incarnations of all names in a range, deleted or not, in code point order. */
   holdings(range: NameRange): readonly Holding[];
-  /** Documents of one log, in code point order of their keys. */
-  documents(range: DocumentRange): readonly Document[];
-  /** Like `documents`, but only the keys, and also those of removed documents. */
-  keys(range: DocumentRange): readonly string[];
+  /** Metadata entries of one log, in code point order of their keys. */
+  listMetadata(range: MetadataRange): readonly MetadataEntry[];
+  /** Like `listMetadata`, but only the keys, and also those of removed metadata entries. */
+  keys(range: MetadataRange): readonly string[];
   /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
-  steps(): readonly Document[];
+  steps(): readonly MetadataEntry[];
   /**
    * The incarnations that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
    * the previous incarnation of its name, which may have expired without an entry.
@@ -138,10 +138,10 @@ export interface LogHead {
   readonly tail: Tail;
 }
 
-/** The newest incarnation of a name, with its documents and forks, which take room too. */
+/** The newest incarnation of a name, with its metadata entries and forks, which take room too. */
 export interface Holding extends LogHead {
-  /** How many keys of documents have rows. A removed document keeps a row. */
-  readonly documents: number;
+  /** How many metadata keys have rows. A removed metadata entry keeps a row. */
+  readonly metadataKeys: number;
   /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
   readonly appSnapshotBytes: number;
   /** The sum of `producerBytes` over the batches that this node keeps only for their producers. */
@@ -150,10 +150,10 @@ export interface Holding extends LogHead {
   readonly hasForks: boolean;
 }
 
-/** A range of the keys of one log's documents. */
-export interface DocumentRange extends NameRange {
+/** A range of the keys of one log's metadata entries. */
+export interface MetadataRange extends NameRange {
   readonly log: LogId;
-  /** Called for each removed document whose row had to be read. */
+  /** Called for each removed metadata entry whose row had to be read. */
   readonly onRemoved?: () => void;
 }
 

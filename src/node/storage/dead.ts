@@ -20,7 +20,7 @@ interface Judgement {
 /**
  * Removes the rows that are dead as of the snapshot index. `view` is as of that index too. These rows are dead:
  * - no-ops;
- * - configurations, states and documents that later ones replace (a batch that came with a state stays);
+ * - configurations, states and metadata entries that later ones replace (a batch that came with a state stays);
  * - batches that are in segments;
  * - batches and segments that are trimmed or belong to deleted logs, unless a fork reads them;
  * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation continues there);
@@ -82,8 +82,8 @@ function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): nu
     case "delete":
     case "archive":
       return removeBeforeState(judgement, row, rowsMax);
-    case "document":
-      return removeOne(rows, rows.documentBefore(row.log, row.key, row.index));
+    case "metadata":
+      return removeOne(rows, rows.metadataBefore(row.log, row.key, row.index));
   }
 }
 
@@ -158,7 +158,7 @@ function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): n
   const unread = { log, until, stateIndex: incarnation.index, producersBefore };
   let removed = rows.removeBatches(unread, rowsMax);
   if (removed < rowsMax) removed += rows.removeSegments(unread, rowsMax - removed);
-  if (isOver && removed < rowsMax) removed += rows.removeDocuments(log, rowsMax - removed);
+  if (isOver && removed < rowsMax) removed += rows.removeMetadata(log, rowsMax - removed);
   const source = incarnation.state.fork?.source ?? null;
   if (source === null || removed >= rowsMax) return removed;
   // Without this, each query about the source would look at all forks that it ever had.

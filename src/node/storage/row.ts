@@ -75,11 +75,11 @@ export function toSegmentOf({ index, data }: Entry): Segment {
   throw new StorageError("misuse", `entry ${index} tells of no segment`, index);
 }
 
-/** The value that a document's row holds; null if it removes the value. Throws `StorageError` for any other row. */
-export function toDocumentValue({ index, data }: Entry): Uint8Array | null {
+/** The value that a metadata entry's row holds; null if it removes the value. Throws `StorageError` for any other row. */
+export function toMetadataValue({ index, data }: Entry): Uint8Array | null {
   const logged = decodeLogEntry(data);
-  if (logged.kind === "document") return logged.value;
-  throw new StorageError("misuse", `entry ${index} holds no document`, index);
+  if (logged.kind === "metadata") return logged.value;
+  throw new StorageError("misuse", `entry ${index} holds no metadata`, index);
 }
 
 /** A row has the kind of its log entry, but a change that trims has a kind of its own. */
@@ -105,7 +105,7 @@ const rowKinds = {
   alter: { entry: "command", effect: "goes on", touches: true, frees: false },
   trim: { entry: "command", effect: "goes on", touches: true, frees: true },
   delete: { entry: "command", effect: "ends", touches: true, frees: true },
-  document: { entry: "command", effect: "goes on", touches: false, frees: false },
+  metadata: { entry: "command", effect: "goes on", touches: false, frees: false },
   archive: { entry: "command", effect: "goes on", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 

@@ -41,17 +41,17 @@ const node = `
  * The log is the database: an entry is a row, and a log's state is read from its rows.
  *
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
- * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a document changes.
+ * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a metadata entry changes.
  * - `until` is set for a segment of the archive: the record up to which it reaches.
  * - `frees` is 1 if a row calls for compaction, else null: records may be dead after it, or `obsolete` has reached its threshold.
- * - `obsolete` is a running total: about how many bytes of states and documents were replaced since the last row that frees.
+ * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last row that frees.
  *   It is in the rows, so it outlasts a restart without a write of its own. Plain appends don't have it.
- * - `removes` is 1 if the row removes a document, else null. Such rows stay, so `entries_by_key` keeps them apart,
+ * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps them apart,
  *   and lists skip them.
  * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
  * - `data` comes last, so that reading the other columns never touches its pages.
  * - `entries_by_living_name` leaves out deletions, whose rows stay too.
- * - `entries_by_log` keeps documents apart. They can have thousands of versions, and each row read is billed.
+ * - `entries_by_log` keeps metadata entries apart. They can have thousands of versions, and each row read is billed.
  */
 const entries = `
   CREATE TABLE entries (
@@ -116,25 +116,25 @@ const migrations: readonly string[] = [schemaVersion + node + entries + emptied]
 /** The value of the column `swept` for a row whose records are gone. */
 export const EMPTIED = 0;
 
-/** A condition for the rows of a log that are not documents. Only in this form does SQLite find them by their `start`. */
-export const isNoDocument = "(key IS NULL) = 1";
+/** A condition for the rows of a log that are not metadata. Only in this form does SQLite find them by their `start`. */
+export const isNotMetadata = "(key IS NULL) = 1";
 
-/** Conditions for rows that set a document, and for rows that remove one. SQLite finds rows by `key` only with one of them. */
-export const documentRows = { setting: "(removes IS NULL) = 1", removing: "(removes IS NULL) = 0" } as const;
+/** Conditions for rows that set a metadata entry, and for rows that remove one. SQLite finds rows by `key` only with one of them. */
+export const metadataRows = { setting: "(removes IS NULL) = 1", removing: "(removes IS NULL) = 0" } as const;
 
-/** An expression for the index of a document's last row up to `upTo`; 0 if it has none. */
-export function lastRowOfDocument(log: string, key: string, upTo: string): string {
+/** An expression for the index of a metadata entry's last row up to `upTo`; 0 if it has none. */
+export function lastRowOfKey(log: string, key: string, upTo: string): string {
   const last = (isOfSort: string): string =>
     `coalesce((SELECT max(idx) FROM entries WHERE log = ${log} AND ${isOfSort} AND key = ${key} AND idx <= ${upTo}), 0)`;
-  return `max(${last(documentRows.setting)}, ${last(documentRows.removing)})`;
+  return `max(${last(metadataRows.setting)}, ${last(metadataRows.removing)})`;
 }
 
-/** An expression for the index of a log's last row up to `upTo`. That row may be a document. */
+/** An expression for the index of a log's last row up to `upTo`. That row may be metadata. */
 export function lastRowOf(log: string, upTo: string): string {
   const last = (isOfSort: string): string =>
     `coalesce((SELECT idx FROM entries WHERE log = ${log} AND ${isOfSort} AND idx <= ${upTo}
                ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
-  return `max(${last(isNoDocument)}, ${last("(key IS NULL) = 0")})`;
+  return `max(${last(isNotMetadata)}, ${last("(key IS NULL) = 0")})`;
 }
 
 /** Whether there is a schema, of any version. Writes nothing. */

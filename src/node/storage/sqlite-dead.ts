@@ -1,12 +1,12 @@
-import { producerBytes } from "../../core/log/documents.ts";
 import { encodeLogEntry } from "../../core/log/entry-codec.ts";
+import { producerBytes } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { createEntry } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
 import { isFreeing, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
-import { EMPTIED, isNoDocument, lastRowOfDocument } from "./schema.ts";
+import { EMPTIED, isNotMetadata, lastRowOfKey } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import {
   type Header,
@@ -21,7 +21,7 @@ import {
 
 /** A row with which an incarnation begins, changes or ends. */
 export interface StateChange {
-  readonly kind: Exclude<RowKind, typeof PLAIN | "noop" | "configuration" | "document">;
+  readonly kind: Exclude<RowKind, typeof PLAIN | "noop" | "configuration" | "metadata">;
   readonly index: Index;
   readonly log: LogId;
   readonly name: string;
@@ -32,7 +32,7 @@ export interface StateChange {
 export type Milestone =
   | StateChange
   | { readonly kind: "noop" | "configuration"; readonly index: Index }
-  | { readonly kind: "document"; readonly index: Index; readonly log: LogId; readonly key: string };
+  | { readonly kind: "metadata"; readonly index: Index; readonly log: LogId; readonly key: string };
 
 /** Batches of one incarnation that can't be read any more, or are read from segments. */
 interface Unread {
@@ -46,7 +46,7 @@ interface Unread {
 }
 
 /** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
-const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNoDocument} AND idx <= ?4`;
+const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNotMetadata} AND idx <= ?4`;
 
 /** SQLite has no infinite integer. */
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
@@ -89,8 +89,8 @@ export class CompactedRows {
     return this.#newest("log = ? AND name IS NOT NULL AND idx < ?", log, index);
   }
 
-  documentBefore(log: LogId, key: string, index: Index): Index | null {
-    return this.#newest(`idx = ${lastRowOfDocument("?1", "?2", "?3 - 1")}`, log, key, index);
+  metadataBefore(log: LogId, key: string, index: Index): Index | null {
+    return this.#newest(`idx = ${lastRowOfKey("?1", "?2", "?3 - 1")}`, log, key, index);
   }
 
   #newest(where: string, ...bindings: readonly SqlValue[]): Index | null {
@@ -164,7 +164,7 @@ export class CompactedRows {
     return removed + this.#delete("log = ?2 ORDER BY idx", rowsMax - removed, log);
   }
 
-  removeDocuments(log: LogId, rowsMax: number): number {
+  removeMetadata(log: LogId, rowsMax: number): number {
     return this.#delete("log = ?2 AND key IS NOT NULL AND idx <= ?3", rowsMax, log, this.#upTo);
   }
 
@@ -292,7 +292,7 @@ function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;
   const query = `
-    SELECT bytes - length(data) FROM entries WHERE log = ? AND ${isNoDocument} AND start >= ? AND count > 0
+    SELECT bytes - length(data) FROM entries WHERE log = ? AND ${isNotMetadata} AND start >= ? AND count > 0
     ORDER BY start LIMIT 1`;
   const before = firstValue<number>(sql, query, log, readEmptied(sql, log));
   const end = incarnation.deleted ? view.tail(log).bytes : incarnation.state.trimmedBytes;

@@ -6,7 +6,7 @@ import type { Entry, Index } from "../../core/raft/types.ts";
 import { damagedRow } from "./contract.ts";
 import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
 import { PLAIN, ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
-import { lastRowOfDocument } from "./schema.ts";
+import { lastRowOfKey } from "./schema.ts";
 import {
   type Columns,
   hasIntactHeader,
@@ -29,7 +29,7 @@ export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): vo
 }
 
 /**
- * Replaced states and documents call for compaction once they take this many bytes. Not each of them does, because a compaction costs
+ * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does, because a compaction costs
  * writes, and drops the tail that slow followers need.
  */
 const obsoleteBytesMax = 262_144;
@@ -47,7 +47,7 @@ function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = nul
   if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
   if (key === null) return 0;
   const query = `
-    SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+    SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
   return firstValue<number>(sql, query, log, key, idx) ?? 0;
 }
 
@@ -55,9 +55,9 @@ function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = nul
 function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
   const kind = logged.kind === "alter" && logged.trims ? "trim" : logged.kind;
   const batch = batchOf(logged);
-  const { name = null, state = null } = logged.kind === "append" || logged.kind === "document" ? {} : logged;
+  const { name = null, state = null } = logged.kind === "append" || logged.kind === "metadata" ? {} : logged;
   const producer = "producer" in logged ? logged.producer : null;
-  const document = logged.kind === "document" ? logged : null;
+  const metadata = logged.kind === "metadata" ? logged : null;
   return {
     kind,
     log: logged.kind === "create" ? index : logged.log,
@@ -66,7 +66,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     bytes: logged.bytes + (batch?.records.length ?? 0),
     timestamp: logged.timestamp,
     name,
-    key: document?.key ?? null,
+    key: metadata?.key ?? null,
     producer: producer?.id ?? null,
     producer_epoch: producer?.epoch ?? null,
     producer_seq: producer?.seq ?? null,
@@ -74,7 +74,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     until: logged.kind === "archive" ? logged.segment.until : null,
     swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,
     frees: mayFree(sql, kind, name) ? 1 : null,
-    removes: document?.value === null ? 1 : null,
+    removes: metadata?.value === null ? 1 : null,
     state: state && encodeLogState(state),
   };
 }

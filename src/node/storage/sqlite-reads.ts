@@ -1,22 +1,22 @@
-import { APP_SNAPSHOT_KEY } from "../../core/log/documents.ts";
+import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
-import type { Document, Incarnation, LogView } from "../../core/log/view.ts";
+import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import {
   type BatchRange,
-  type DocumentRange,
   type Holding,
   type LogHead,
+  type MetadataRange,
   type NameRange,
   recordsFrom,
   takeWithin,
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
 import { isFreeing, kindIn } from "./row.ts";
-import { documentRows, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
+import { isNotMetadata, lastRowOf, lastRowOfKey, metadataRows } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import { headerColumns, headerLength, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
-import { readDocuments, SqliteView, toIncarnation, toTail } from "./sqlite-view.ts";
+import { readMetadata, SqliteView, toIncarnation, toTail } from "./sqlite-view.ts";
 
 const isBeginning = kindIn(({ effect }) => effect === "begins");
 const isEnd = kindIn(({ effect }) => effect === "ends");
@@ -46,11 +46,11 @@ export class SqliteReads {
     return new SqliteView(this.sql, upTo);
   }
 
-  documents(range: DocumentRange): readonly Document[] {
-    return readDocuments(this.sql, range);
+  listMetadata(range: MetadataRange): readonly MetadataEntry[] {
+    return readMetadata(this.sql, range);
   }
 
-  keys({ log, prefix, after, limit, upTo }: DocumentRange): readonly string[] {
+  keys({ log, prefix, after, limit, upTo }: MetadataRange): readonly string[] {
     const next = (isAfter: string): string =>
       firstKey(`${isAfter} AND key < ?1 || CAST(x'FF' AS TEXT)`, "?5");
     const query = `
@@ -71,7 +71,7 @@ export class SqliteReads {
     const last = page.at(-1);
     if (first === undefined || last === undefined) return [];
     const batches = `
-      WHERE log = ? AND ${isNoDocument} AND start BETWEEN ? AND ? AND idx <= ? AND count > 0 ORDER BY start`;
+      WHERE log = ? AND ${isNotMetadata} AND start BETWEEN ? AND ? AND idx <= ? AND count > 0 ORDER BY start`;
     return readEntries(this.sql, batches, range.log, first[0], last[0], range.upTo);
   }
 
@@ -82,9 +82,9 @@ export class SqliteReads {
   *#sizes({ log, from, until, upTo, recordsMax }: BatchRange): Iterable<SizeRow> {
     const query = `
       SELECT start, count, length(data) FROM entries
-      WHERE log = ?1 AND ${isNoDocument} AND idx <= ?2 AND count > 0 AND start < ?4 AND start + count > ?3
+      WHERE log = ?1 AND ${isNotMetadata} AND idx <= ?2 AND count > 0 AND start < ?4 AND start + count > ?3
         AND start >= coalesce((
-          SELECT start FROM entries WHERE log = ?1 AND ${isNoDocument} AND start <= ?3 ORDER BY start DESC LIMIT 1), 0)
+          SELECT start FROM entries WHERE log = ?1 AND ${isNotMetadata} AND start <= ?3 ORDER BY start DESC LIMIT 1), 0)
       ORDER BY start ${limitTo(5)}`;
     let next = from;
     for (let limit = Math.max(1, Math.min(8, recordsMax)); ; limit *= 8) {
@@ -140,7 +140,7 @@ export class SqliteReads {
     }));
   }
 
-  /** To count documents, the query steps from key to key, past their older versions. */
+  /** To count metadata entries, the query steps from key to key, past their older versions. */
   holdings({ prefix, after, limit, upTo }: NameRange): readonly Holding[] {
     const query = `
       SELECT name,
@@ -149,9 +149,9 @@ export class SqliteReads {
            UNION ALL
            SELECT ${firstKey("key > found")}
            FROM keys WHERE found IS NOT NULL)
-         SELECT count(found) FROM keys) AS documents,
+         SELECT count(found) FROM keys) AS metadataKeys,
         (SELECT length(data) FROM entries
-         WHERE idx = ${lastRowOfDocument("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
+         WHERE idx = ${lastRowOfKey("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
         (SELECT producer_bytes FROM emptied WHERE log = made.log) AS producers,
         EXISTS (SELECT 1 FROM entries WHERE source = made.log AND idx <= ?4) AS forks
       FROM entries AS made WHERE ${isInRange} AND ${isNewest("?4")}
@@ -159,7 +159,7 @@ export class SqliteReads {
     const rows = this.sql
       .exec<{
         name: string;
-        documents: number;
+        metadataKeys: number;
         snapshot: number | null;
         producers: number | null;
         forks: number;
@@ -168,7 +168,7 @@ export class SqliteReads {
     const names = rows.map(({ name }) => name);
     return this.heads(names, upTo).map((head, at) => ({
       ...head,
-      documents: rows[at]?.documents ?? 0,
+      metadataKeys: rows[at]?.metadataKeys ?? 0,
       appSnapshotBytes: rows[at]?.snapshot ?? 0,
       producerBytes: rows[at]?.producers ?? 0,
       hasForks: rows[at]?.forks === 1,
@@ -205,10 +205,10 @@ export class SqliteReads {
   }
 }
 
-/** An expression for the first key of a log up to `?4`. Removed documents count too; null if there is none. */
+/** An expression for the first key of a log up to `?4`. Removed metadata entries count too; null if there is none. */
 function firstKey(isAfter: string, log = "made.log"): string {
   // A blob sorts after all texts.
   const first = (isOfSort: string): string =>
     `coalesce((SELECT min(key) FROM entries WHERE log = ${log} AND ${isOfSort} AND ${isAfter} AND idx <= ?4), x'')`;
-  return `nullif(min(${first(documentRows.setting)}, ${first(documentRows.removing)}), x'')`;
+  return `nullif(min(${first(metadataRows.setting)}, ${first(metadataRows.removing)}), x'')`;
 }

@@ -3,17 +3,17 @@ import { decodeLogState } from "../../core/log/state-codec.ts";
 import { type LogId, type Segment, toSeq } from "../../core/log/types.ts";
 import type {
   BatchPosition,
-  Document,
   Incarnation,
   LogView,
+  MetadataEntry,
   ProducerBatch,
   Tail,
 } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
-import { type DocumentRange, damagedRow, StorageError } from "./contract.ts";
+import { damagedRow, type MetadataRange, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
-import { toDocumentValue, toSegmentOf, traitsOf } from "./row.ts";
-import { documentRows, EMPTIED, isNoDocument, lastRowOf, lastRowOfDocument } from "./schema.ts";
+import { toMetadataValue, toSegmentOf, traitsOf } from "./row.ts";
+import { EMPTIED, isNotMetadata, lastRowOf, lastRowOfKey, metadataRows } from "./schema.ts";
 import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
 import {
   type Header,
@@ -26,7 +26,7 @@ import {
 
 const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
 
-const lastOfDocument = `WHERE idx = ${lastRowOfDocument("?1", "?2", "?3")}`;
+const lastOfKey = `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
 /** A view of the logs that reads only the rows up to `upTo`. */
 export class SqliteView implements LogView {
@@ -73,7 +73,7 @@ export class SqliteView implements LogView {
 
   batchAt(log: LogId, seq: number): BatchPosition | null {
     const before = `
-      WHERE log = ? AND ${isNoDocument} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
+      WHERE log = ? AND ${isNotMetadata} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
     const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
     if (batch === null || seq >= batch.start + batch.count) return this.#segmentAt(log, seq);
     const { start, count, timestamp, bytes } = batch;
@@ -123,19 +123,19 @@ export class SqliteView implements LogView {
   }
 
   oldestTombstone(log: LogId): ProducerBatch | null {
-    const oldest = `WHERE log = ? AND ${isNoDocument} AND start >= 0 AND count > 0 AND idx <= ? ORDER BY start LIMIT 1`;
+    const oldest = `WHERE log = ? AND ${isNotMetadata} AND start >= 0 AND count > 0 AND idx <= ? ORDER BY start LIMIT 1`;
     const header = readHeader(this.#sql, oldest, log, this.#upTo);
     return header?.swept === EMPTIED ? toProducerBatch(header) : null;
   }
 
-  document(log: LogId, key: string): Document | null {
-    const query = `SELECT ${entryColumns} FROM entries ${lastOfDocument}`;
+  metadata(log: LogId, key: string): MetadataEntry | null {
+    const query = `SELECT ${entryColumns} FROM entries ${lastOfKey}`;
     const [row] = rowsOf(this.#sql, query, log, key, this.#upTo);
-    return row === undefined ? null : toDocument(row);
+    return row === undefined ? null : toMetadataEntry(row);
   }
 
-  documentChangedAt(log: LogId, key: string): number {
-    return readHeader(this.#sql, lastOfDocument, log, key, this.#upTo)?.timestamp ?? 0;
+  metadataChangedAt(log: LogId, key: string): number {
+    return readHeader(this.#sql, lastOfKey, log, key, this.#upTo)?.timestamp ?? 0;
   }
 }
 
@@ -164,43 +164,43 @@ function toProducerBatch(header: Header): ProducerBatch {
   return { index, term, epoch, seq, start, count, timestamp };
 }
 
-/** The document of a row with `entryColumns`. Null if the row removes it. */
-function toDocument(row: readonly SqlValue[]): Document | null {
+/** The metadata entry of a row with `entryColumns`. Null if the row removes it. */
+function toMetadataEntry(row: readonly SqlValue[]): MetadataEntry | null {
   const { idx: version, key, timestamp } = toHeader(row);
-  const value = toDocumentValue(toEntry(row));
+  const value = toMetadataValue(toEntry(row));
   return value === null || key === null ? null : { key, value, version, timestamp };
 }
 
-/** As `Storage.documents`. */
-export function readDocuments(sql: Sql, range: DocumentRange): readonly Document[] {
-  const documents: Document[] = [];
+/** As `Storage.listMetadata`. */
+export function readMetadata(sql: Sql, range: MetadataRange): readonly MetadataEntry[] {
+  const entries: MetadataEntry[] = [];
   let after = range.after;
-  // Some rows are removed documents, so a page of rows may hold fewer documents.
-  while (documents.length < range.limit) {
-    const limit = range.limit - documents.length;
+  // Some rows are removals, so a page of rows may hold fewer entries.
+  while (entries.length < range.limit) {
+    const limit = range.limit - entries.length;
     const rows = readNewest(sql, { ...range, after, limit });
-    for (const document of rows.map(toDocument)) {
-      if (document === null) range.onRemoved?.();
-      else documents.push(document);
+    for (const metadata of rows.map(toMetadataEntry)) {
+      if (metadata === null) range.onRemoved?.();
+      else entries.push(metadata);
     }
     const last = rows.at(-1);
     if (last === undefined || rows.length < limit) break;
     after = toHeader(last).key;
   }
-  return documents;
+  return entries;
 }
 
 const firstKey = (isAfter: string): string =>
-  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${documentRows.setting} AND ${isAfter}
+  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${metadataRows.setting} AND ${isAfter}
       AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
 
-/** Steps from key to key, past their older versions. It meets a removed document only until compaction drops its last value. */
-function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: DocumentRange): SqlValue[][] {
+/** Steps from key to key, past their older versions. It meets a removed metadata entry only until compaction drops its last value. */
+function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: MetadataRange): SqlValue[][] {
   const query = `
     WITH RECURSIVE keys (found) AS (
       SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
       UNION ALL
       SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
-    SELECT ${entryColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfDocument("?1", "found", "?5")}`;
+    SELECT ${entryColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfKey("?1", "found", "?5")}`;
   return rowsOf(sql, query, log, prefix, after ?? "", limit, upTo);
 }

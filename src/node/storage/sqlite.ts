@@ -1,6 +1,6 @@
 import { SHARDS_LOG } from "../../core/log/limits.ts";
 import { STEP_PREFIX } from "../../core/log/splits.ts";
-import type { Document } from "../../core/log/view.ts";
+import type { MetadataEntry } from "../../core/log/view.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
@@ -110,7 +110,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
-    if (logged?.kind !== "document" || !logged.key.startsWith(STEP_PREFIX))
+    if (logged?.kind !== "metadata" || !logged.key.startsWith(STEP_PREFIX))
       insertEntry(this.sql, entry, logged);
     else
       this.#asOne(() => {
@@ -127,11 +127,11 @@ export class SqliteStorage extends SqliteReads implements Storage {
    * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another shard
    * for its own, and remove their segments. So the steps together have a checksum too.
    */
-  steps(): readonly Document[] {
+  steps(): readonly MetadataEntry[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
     const log = this.view(upTo).incarnation(SHARDS_LOG)?.id;
     const range = { prefix: STEP_PREFIX, after: null, limit: Number.MAX_SAFE_INTEGER, upTo };
-    const steps = log === undefined ? [] : this.documents({ ...range, log });
+    const steps = log === undefined ? [] : this.listMetadata({ ...range, log });
     if (sumOf(steps) === readNode(this.sql).step_sum) return steps;
     throw new StorageError("damaged", "the steps of splits are not as they were written");
   }
@@ -196,7 +196,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
 }
 
 /** The checksum of steps. It is a sum, so that a write can add a step, and a truncation can take it away. */
-function sumOf(steps: readonly Pick<Document, "version" | "key">[]): number {
+function sumOf(steps: readonly Pick<MetadataEntry, "version" | "key">[]): number {
   return steps.reduce(
     (sum, { version, key }) => sum + crc32c(new TextEncoder().encode(`${version} ${key}`)),
     0,

@@ -54,7 +54,7 @@ export class WriteBehind implements Storage {
   readonly forkNames: Storage["forkNames"] = (...args) => this.#current.forkNames(...args);
   readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);
   readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
-  readonly documents: Storage["documents"] = (...args) => this.#current.documents(...args);
+  readonly listMetadata: Storage["listMetadata"] = (...args) => this.#current.listMetadata(...args);
   readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);

@@ -11,7 +11,7 @@ const lookEveryMs = 10_000;
 
 /**
  * Compacts a node's log, independently of other nodes, and removes some dead rows in each cycle. It keeps a bounded tail of
- * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and documents.
+ * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and metadata.
  */
 export class Compaction {
   readonly #raft: Raft;

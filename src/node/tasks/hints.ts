@@ -1,4 +1,4 @@
-import type { Usage } from "../../core/log/documents.ts";
+import type { Usage } from "../../core/log/metadata.ts";
 import { type Incarnation, presentIncarnation } from "../../core/log/view.ts";
 import type { Index, NodeId } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";

@@ -22,7 +22,7 @@ const lookPauseMs = 10_000;
  * one notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
  * its predecessor may have died before it sent a notification.
  *
- * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a document was
+ * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a metadata entry was
  * written.
  */
 export class Notifier {
@@ -72,9 +72,9 @@ export class Notifier {
     return this.#term === 0 ? null : this.#againAt;
   }
 
-  /** A document was appended at `index`: once committed, it may be the first subscription, or remove the last. */
-  documented(index: Index, isRemoval: boolean): void {
-    // If the look after a removal is still to come, this document may be the only subscription.
+  /** A metadata entry was appended at `index`: once committed, it may be the first subscription, or remove the last. */
+  metadataChanged(index: Index, isRemoval: boolean): void {
+    // If the look after a removal is still to come, this metadata entry may be the only subscription.
     if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
   }
 
@@ -122,7 +122,7 @@ export class Notifier {
     const isThere =
       incarnation !== null &&
       (!this.#isFirstShard ||
-        storage.documents({ ...range, log: incarnation.id, onRemoved: () => removed++ }).length > 0);
+        storage.listMetadata({ ...range, log: incarnation.id, onRemoved: () => removed++ }).length > 0);
     if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
     const isFinal = commitIndex >= this.#lookIndex;
     if (isThere || isFinal) this.#isWatched = isThere;

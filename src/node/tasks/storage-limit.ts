@@ -1,6 +1,6 @@
-import { documentGrowth } from "../../core/log/documents.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { BACKUPS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
+import { metadataGrowth } from "../../core/log/metadata.ts";
 import type { LogEntry } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
@@ -137,12 +137,12 @@ function makesRoom(entry: LogEntry): boolean {
   return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
 }
 
-/** Whether an entry brings records, a new log, a new document such as a consumer, or a larger snapshot. */
+/** Whether an entry brings records, a new log, new metadata such as a consumer, or a larger snapshot. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
   // The ways out of a full shard stay open: to limit a tenant, and to back up before a trim.
   const name = "name" in entry ? entry.name : logs.incarnationOf(entry.log)?.name;
   if (name === TENANTS_LOG || name === BACKUPS_LOG) return false;
-  if (entry.kind === "document") return documentGrowth(entry, logs) > 0;
+  if (entry.kind === "metadata") return metadataGrowth(entry, logs) > 0;
   return entry.kind === "create" || batchOf(entry) !== null;
 }
 

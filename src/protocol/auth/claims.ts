@@ -1,4 +1,4 @@
-import type { Limits } from "../../core/log/documents.ts";
+import type { Limits } from "../../core/log/metadata.ts";
 import * as z from "../http/zod.ts";
 
 const limit = (min: number, description: string) =>

@@ -1,4 +1,4 @@
-import type { Limits } from "../../core/log/documents.ts";
+import type { Limits } from "../../core/log/metadata.ts";
 import { Problem } from "../http/problem.ts";
 
 /** What a caller may do, as a site's own `authorize` says it. */

@@ -1,5 +1,5 @@
 import { ByteWriter, keepShape } from "../../core/log/bytes.ts";
-import type { StoredAppSnapshot } from "../../core/log/documents.ts";
+import type { StoredAppSnapshot } from "../../core/log/metadata.ts";
 import { BatchReader, type LogRecord } from "../../core/log/records.ts";
 import { closeObject, comma, longPlainEnd, quote } from "../http/json-scanner.ts";
 import type { PageFormat } from "../http/media-type.ts";

@@ -10,7 +10,7 @@ import type { SubscriptionConfiguration } from "./state.ts";
 const leaseTtlMs = { min: 1_000, max: 600_000, default: 30_000 };
 const descriptionLengthMax = 1_024;
 
-/** The most streams of one subscription. A subscription with its cursors is one document, which must fit into one entry. */
+/** The most streams of one subscription. A subscription with its cursors is one metadata entry, which must fit into one Raft entry. */
 export const LINKS_MAX = 3_000;
 
 /** The most subscriptions of one tenant. */

@@ -1,4 +1,4 @@
-import type { Limits } from "../../core/log/documents.ts";
+import type { Limits } from "../../core/log/metadata.ts";
 import type * as z from "../http/zod.ts";
 import type { publicKeyOutput, refusalOutput } from "./output.ts";
 import { Refusal, refusalStatus } from "./refusal.ts";

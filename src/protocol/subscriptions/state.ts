@@ -1,4 +1,4 @@
-import type { Limits } from "../../core/log/documents.ts";
+import type { Limits } from "../../core/log/metadata.ts";
 import { CodecError, pack, unpack } from "../../core/log/packed.ts";
 
 /** The configuration of a subscription (Durable Streams §6.2), normalized. */
@@ -13,7 +13,7 @@ export interface SubscriptionConfiguration {
   readonly description: string | null;
 }
 
-/** The state of a subscription: one replicated document. */
+/** The state of a subscription: one replicated metadata entry. */
 export interface Subscription {
   /** The id begins with the prefix of the tokens that may use it. */
   readonly id: string;
@@ -116,5 +116,5 @@ export function decodeSubscription(value: Uint8Array): Subscription {
   const [subscription] = unpack(value);
   if (typeof subscription === "object" && subscription !== null && "incarnation" in subscription)
     return subscription as Subscription;
-  throw new CodecError("a document is not a subscription");
+  throw new CodecError("a metadata entry is not a subscription");
 }

@@ -1,4 +1,4 @@
-import { isInForce } from "../../core/log/documents.ts";
+import { isInForce } from "../../core/log/metadata.ts";
 import { allAcked, type EndsByPath, hasUntold, isPending, type Look, relinked, told } from "./links.ts";
 import type { Link, Retry, Subscription, Wake, WakeRef } from "./state.ts";
 

@@ -39,7 +39,7 @@ const resultKinds = {
   ends: ["ends"],
   names: ["names"],
   logs: ["logs"],
-  documents: ["documents", "log-not-found", "log-gone", "moved"],
+  "metadata-list": ["metadata-list", "log-not-found", "log-gone", "moved"],
   usage: ["usage"],
   quotas: ["quotas"],
   rows: ["rows"],

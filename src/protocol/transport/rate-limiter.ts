@@ -11,7 +11,7 @@ export const costMs = {
   write: 2,
   /** One of several commands in a request, a message of a session, or a page of a tail. */
   item: 0.05,
-  /** A row that is read: a batch, a log of a list, a document. */
+  /** A row that is read: a batch, a log of a list, a metadata entry. */
   row: 0.03,
   /** A path that is matched against a subscription. */
   match: 0.002,
@@ -174,9 +174,9 @@ export function resultCostMs(result: QueryResult): number {
     case "pulled":
     case "archived":
       return rowsCostMs(result.entries.map(({ data }) => data));
-    case "documents":
-      // A removed document may take a statement of its own.
-      return rowsCostMs(result.documents.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
+    case "metadata-list":
+      // A removed metadata entry may take a statement of its own.
+      return rowsCostMs(result.entries.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
     case "logs":
       // A search looks through many names, even if it finds none.
       return Math.max(result.logs.length, 50) * 2 * costMs.row;

@@ -1,9 +1,9 @@
-import type { Limits, Quota, StoredAppSnapshot, Usage } from "../../core/log/documents.ts";
+import type { Limits, Quota, StoredAppSnapshot, Usage } from "../../core/log/metadata.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import type { Slots } from "../../core/log/slot.ts";
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
-import type { Document } from "../../core/log/view.ts";
+import type { MetadataEntry } from "../../core/log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
 import type { ChangeRefusal, MembersChange } from "../../core/raft/membership.ts";
 import type { LeaderDurable } from "../../core/raft/messages.ts";
@@ -163,7 +163,7 @@ export type Query =
   | { readonly kind: "ends"; readonly names: readonly string[] }
   | ({ readonly kind: "names" } & Listing)
   | LogsQuery
-  | DocumentsQuery
+  | MetadataQuery
   | RowsQuery
   | PullQuery
   | ArchivedQuery
@@ -213,9 +213,9 @@ export interface LogsQuery extends Listing {
   readonly forksOf: string | null;
 }
 
-/** The documents of a log, in the order of their keys. */
-export interface DocumentsQuery extends Listing {
-  readonly kind: "documents";
+/** The metadata entries of a log, in the order of their keys. */
+export interface MetadataQuery extends Listing {
+  readonly kind: "metadata-list";
   readonly name: string;
 }
 
@@ -365,7 +365,7 @@ export type QueryResult =
   | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
   | Names
   | Logs
-  | Documents
+  | MetadataList
   | Rows
   | Pulled
   | Archived
@@ -377,7 +377,7 @@ export type QueryResult =
 
 export interface UsagePart extends Usage {
   readonly kind: "usage";
-  /** How many logs and documents were looked at. */
+  /** How many logs and metadata entries were looked at. */
   readonly rows: number;
   /** There may be more after this name; null: there are none. */
   readonly next: string | null;
@@ -442,11 +442,11 @@ export interface LogEnds {
   readonly tail: Seq;
 }
 
-export interface Documents {
-  readonly kind: "documents";
+export interface MetadataList {
+  readonly kind: "metadata-list";
   readonly log: LogId;
-  readonly documents: readonly Document[];
-  /** How many removed documents the node stepped over, if any. */
+  readonly entries: readonly MetadataEntry[];
+  /** How many removed metadata entries the node stepped over, if any. */
   readonly removed?: number;
 }
 

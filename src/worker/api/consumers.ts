@@ -1,7 +1,7 @@
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/documents.ts";
 import { LEASE_MS_MAX } from "../../core/log/limits.ts";
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/metadata.ts";
 import type { Consumer } from "../../core/log/outcome.ts";
-import type { Document } from "../../core/log/view.ts";
+import type { MetadataEntry } from "../../core/log/view.ts";
 import {
   consistencyQuery,
   consumerName,
@@ -12,7 +12,7 @@ import {
 import { Problem } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import type { DocumentsQuery } from "../../protocol/transport/requests.ts";
+import type { MetadataQuery } from "../../protocol/transport/requests.ts";
 import {
   ask,
   carryOut,
@@ -118,9 +118,9 @@ function consumerOf(name: string, { position, version, lease }: Consumer): Consu
   return { name, position, version, lease: lease && { holder: lease.holder, until: lease.until } };
 }
 
-/** The consumer in one of a log's documents. */
-function documentOutput(document: Document): ConsumerOutput {
-  return consumerOf(document.key.slice(CONSUMER_PREFIX.length), consumerIn(document));
+/** The consumer in one of a log's metadata entries. */
+function entryOutput(entry: MetadataEntry): ConsumerOutput {
+  return consumerOf(entry.key.slice(CONSUMER_PREFIX.length), consumerIn(entry));
 }
 
 /** Documents the answer of a route for one consumer. */
@@ -163,8 +163,8 @@ export const getConsumer = route({
   query: z.strictObject(consistencyQuery),
   responses: { 200: consumerAnswer("The consumer.") },
   async handle({ c, params: { log, consumer }, query, context }) {
-    const document = await consumerDocument(await context(), log, consumer, query);
-    return c.json(documentOutput(document), 200, { "Cache-Control": "no-store", ETag: versionTag(document) });
+    const entry = await consumerEntry(await context(), log, consumer, query);
+    return c.json(entryOutput(entry), 200, { "Cache-Control": "no-store", ETag: versionTag(entry) });
   },
 });
 
@@ -184,9 +184,9 @@ export const listConsumers = route({
     const after = cursor === undefined ? null : consumerKey(cursor);
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
-    const documents = await consumerDocuments(await context(), params.log, asked, options);
-    const consumers = documents.slice(0, limit).map(documentOutput);
-    const last = documents.length > limit ? consumers.at(-1) : undefined;
+    const entries = await consumerEntries(await context(), params.log, asked, options);
+    const consumers = entries.slice(0, limit).map(entryOutput);
+    const last = entries.length > limit ? consumers.at(-1) : undefined;
     return c.json({ consumers, cursor: last === undefined ? null : cursorOf(last.name) });
   },
 });
@@ -210,15 +210,15 @@ export const deleteConsumer = route({
   responses: { 204: { description: "It is deleted." } },
   async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, context }) {
     const ctx = await context();
-    const document = await consumerDocument(ctx, name, consumer, newest);
-    const { version: present } = document;
+    const entry = await consumerEntry(ctx, name, consumer, newest);
+    const { version: present } = entry;
     if ((expectedVersion(headers) ?? present) !== present)
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
-    const version = await released(ctx, name, consumer, holder, document);
-    const deletion = { kind: "document", name, value: null, expectedVersion: version } as const;
+    const version = await released(ctx, name, consumer, holder, entry);
+    const deletion = { kind: "metadata", name, value: null, expectedVersion: version } as const;
     // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
     const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
-    await carryOut({ ...ctx, call }, { ...deletion, key: document.key });
+    await carryOut({ ...ctx, call }, { ...deletion, key: entry.key });
     return c.body(null, 204);
   },
 });
@@ -232,9 +232,9 @@ async function released(
   name: string,
   consumer: string,
   holder: string | null,
-  document: Document,
+  entry: MetadataEntry,
 ): Promise<number> {
-  const { lease, version } = consumerIn(document);
+  const { lease, version } = consumerIn(entry);
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
   const outcome = await carryOut(ctx, { ...release, expectedVersion: version });
@@ -244,29 +244,29 @@ async function released(
 }
 
 /** Some of a log's consumers, in the order of their names. Throws the problems of `describeLog`. */
-async function consumerDocuments(
+async function consumerEntries(
   ctx: RequestContext,
   name: string,
-  asked: Pick<DocumentsQuery, "prefix" | "after" | "limit">,
+  asked: Pick<MetadataQuery, "prefix" | "after" | "limit">,
   options: Freshness,
-): Promise<readonly Document[]> {
+): Promise<readonly MetadataEntry[]> {
   const { index } = await describeLog(ctx, name, options, false);
   // The first answer had the requested consistency, and the second one is not older.
-  const answer = await ask(ctx, { kind: "documents", name, ...asked }, notOlderThan(index));
-  return found(answer, name).documents;
+  const answer = await ask(ctx, { kind: "metadata-list", name, ...asked }, notOlderThan(index));
+  return found(answer, name).entries;
 }
 
 /** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `describeLog`. */
-async function consumerDocument(
+async function consumerEntry(
   ctx: RequestContext,
   name: string,
   consumer: string,
   options: Freshness,
-): Promise<Document> {
+): Promise<MetadataEntry> {
   const key = consumerKey(consumer);
-  const [document] = await consumerDocuments(ctx, name, { prefix: key, after: null, limit: 1 }, options);
+  const [entry] = await consumerEntries(ctx, name, { prefix: key, after: null, limit: 1 }, options);
   // Of all keys that begin with a name, the name itself is the first.
-  if (document?.key === key) return document;
+  if (entry?.key === key) return entry;
   throw consumerNotFound(name, consumer);
 }
 

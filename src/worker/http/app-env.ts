@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import type { Limits } from "../../core/log/documents.ts";
+import type { Limits } from "../../core/log/metadata.ts";
 import type { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";

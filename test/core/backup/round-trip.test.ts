@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
-import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../../src/core/log/documents.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
+import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../../src/core/log/types.ts";
@@ -53,7 +53,7 @@ const change: fc.Arbitrary<Command> = fc.oneof(
     weight: 1,
     arbitrary: name.map(
       (it) =>
-        ({ kind: "document", name: it, key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null }) as const,
+        ({ kind: "metadata", name: it, key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null }) as const,
     ),
   },
   {
@@ -131,11 +131,11 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
       return { start, count, timestamp: count > 0 && timestamp };
     });
   });
-  const documents = { kind: "documents", name: it, prefix: "c:", after: null, limit: 9 } as const;
-  const consumers = archive.ask(documents, everything);
+  const metadata = { kind: "metadata-list", name: it, prefix: "c:", after: null, limit: 9 } as const;
+  const consumers = archive.ask(metadata, everything);
   const positions =
-    consumers.kind === "documents"
-      ? consumers.documents.map(({ key, value }) => [key, decodeConsumer(value).position])
+    consumers.kind === "metadata-list"
+      ? consumers.entries.map(({ key, value }) => [key, decodeConsumer(value).position])
       : [];
   const {
     fork: from,

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type Contents, oneLog, type Selection } from "../../../src/core/backup/contents.ts";
 import { theEnd } from "../../../src/core/backup/moment.ts";
 import type { ReplayOptions } from "../../../src/core/backup/replay.ts";
-import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/documents.ts";
+import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
@@ -59,8 +59,8 @@ function recordsOf(storage: Storage, name: string): unknown {
 
 function consumerOf(storage: Storage, name: string): unknown {
   const view = storage.view(everything);
-  const document = view.document(view.incarnation(name)?.id ?? everything, consumerKey("c"));
-  return document && decodeConsumer(document.value);
+  const metadata = view.metadata(view.incarnation(name)?.id ?? everything, consumerKey("c"));
+  return metadata && decodeConsumer(metadata.value);
 }
 
 it("a restored log knows the producer whose batch created it", async () => {

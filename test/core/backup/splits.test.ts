@@ -79,7 +79,7 @@ describe("a backup", () => {
     await done(api.appendRecords(high, { data: "last" }));
     cluster.ask("main/1", {
       kind: "command",
-      command: { kind: "document", name: "_tenants", key: "t", value: null, expectedVersion: null },
+      command: { kind: "metadata", name: "_tenants", key: "t", value: null, expectedVersion: null },
     });
     const file = await backedUp(api);
     await expectWhole(api, [file], ["main", "main~4", "main~8"]);

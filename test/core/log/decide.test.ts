@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
 import type { Decision } from "../../../src/core/log/decision.ts";
-import { consumerKey } from "../../../src/core/log/documents.ts";
 import { ENTRY_BYTES_MAX } from "../../../src/core/log/limits.ts";
+import { consumerKey } from "../../../src/core/log/metadata.ts";
 import { appendCommand, createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import {
   type AppendCommand,
@@ -262,7 +262,7 @@ describe("a command that began before the last change, and comes after it,", () 
   });
 
   const removal = (expectedVersion: number | null): Command => ({
-    ...{ kind: "document", name: "a", key: consumerKey("c") },
+    ...{ kind: "metadata", name: "a", key: consumerKey("c") },
     ...{ value: null, expectedVersion },
   });
 
@@ -270,8 +270,8 @@ describe("a command that began before the last change, and comes after it,", () 
     ["a consumer", write({ position: 1 })],
     ["a consumer that it expects to be new", write({ position: 1, expectedVersion: 0 })],
     [
-      "a document",
-      { kind: "document", name: "a", key: consumerKey("c"), value: Uint8Array.of(1), expectedVersion: 0 },
+      "a metadata entry",
+      { kind: "metadata", name: "a", key: consumerKey("c"), value: Uint8Array.of(1), expectedVersion: 0 },
     ],
   ])("does not bring back %s, which was deleted since", (_, command) => {
     const storage = begun(memoryStorage());

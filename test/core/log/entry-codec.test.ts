@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { decodeLogEntry, encodeLogEntry, isDocument } from "../../../src/core/log/entry-codec.ts";
+import { decodeLogEntry, encodeLogEntry, isMetadata } from "../../../src/core/log/entry-codec.ts";
 import { CodecError, pack } from "../../../src/core/log/packed.ts";
 import { type LogEntry, type LogState, toSeq } from "../../../src/core/log/types.ts";
 import { newestFormat } from "../../../src/core/raft/format.ts";
@@ -81,7 +81,7 @@ const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
     ...{ producer, batch: fc.option(fc.record(batch)) },
   }),
   fc.record({
-    ...{ kind: fc.constant("document"), ...base, log: index },
+    ...{ kind: fc.constant("metadata"), ...base, log: index },
     ...{ key: text, value: fc.option(fc.uint8Array()) },
   }),
   fc.record({ kind: fc.constant("archive"), ...base, name: text, log: index, state, segment }),
@@ -96,10 +96,10 @@ describe("a log entry", () => {
     );
   });
 
-  it("shows without decoding whether it is a document", () => {
+  it("shows without decoding whether it is a metadata entry", () => {
     fc.assert(
       fc.property(anyEntry, (entry) => {
-        expect(isDocument(encodeLogEntry(entry))).toBe(entry.kind === "document");
+        expect(isMetadata(encodeLogEntry(entry))).toBe(entry.kind === "metadata");
       }),
     );
   });

@@ -11,7 +11,7 @@ import {
   stepKey,
 } from "../../../src/core/log/splits.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
-import type { Document } from "../../../src/core/log/view.ts";
+import type { MetadataEntry } from "../../../src/core/log/view.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { madeLog } from "../../node/storage/fixture.ts";
 
@@ -26,13 +26,13 @@ const none = {
   cancelled: NEVER,
 };
 
-function stepAt(index: number, at: number, step: Step, value = encodeStep()): Document {
+function stepAt(index: number, at: number, step: Step, value = encodeStep()): MetadataEntry {
   return { key: stepKey(at, step), value, version: toIndex(index), timestamp: 100 * index };
 }
 
-describe("the documents of steps", () => {
+describe("the metadata entries of steps", () => {
   it("give the splits in the order of their plans, although they are listed by key", () => {
-    const documents = [
+    const entries = [
       stepAt(9, 0x4000, "planned", plan),
       stepAt(8, 0x8000, "cleared"),
       stepAt(3, 0x8000, "planned", plan),
@@ -40,7 +40,7 @@ describe("the documents of steps", () => {
       stepAt(5, 0x8000, "split", encodeStep(2)),
     ];
     const steps = { ...none, planned: 3, split: 5, released: 7, cleared: 8 };
-    expect(splitsIn(documents)).toEqual([
+    expect(splitsIn(entries)).toEqual([
       { ...planned, at: 0x8000, leader: 2, timestamp: 800, steps },
       { ...planned, at: 0x4000, leader: null, timestamp: 900, steps: { ...none, planned: 9 } },
     ]);
@@ -54,7 +54,7 @@ describe("the documents of steps", () => {
     const base = { log: toIndex(1), start: toSeq(0), bytes: 0, timestamp: 0, value: plan };
     const keys = [stepKey(0x8000, "planned"), "c:g:", "g:1"];
     const entries = [
-      ...keys.map((key) => ({ kind: "document", key, ...base }) as const),
+      ...keys.map((key) => ({ kind: "metadata", key, ...base }) as const),
       madeLog("g:1", 0, 1),
     ];
     expect(entries.map(encodeLogEntry).map(isStep)).toEqual([true, false, false, false]);

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { APP_SNAPSHOT_KEY } from "../../../src/core/log/documents.ts";
+import { APP_SNAPSHOT_KEY } from "../../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -566,7 +566,7 @@ describe("a tail from the snapshot", () => {
   });
 
   const deletion = {
-    kind: "document",
+    kind: "metadata",
     name: "a",
     key: APP_SNAPSHOT_KEY,
     value: null,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
-import { type DocumentCommand, type Settings, toSeq } from "../../../src/core/log/types.ts";
+import { type MetadataCommand, type Settings, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { appendTo, begun, everything, forkOf, persist, run, type WithStorage } from "./fixture.ts";
 
@@ -103,23 +103,23 @@ export function viewsContract(withStorage: WithStorage): void {
       expect(forks(1).toSorted()).toEqual([3, 4]);
     }));
 
-  it("a document is its newest value, as of an index", () =>
+  it("a metadata entry is its newest value, as of an index", () =>
     withStorage((storage) => {
-      const set = (key: string, value: number | null): DocumentCommand => {
+      const set = (key: string, value: number | null): MetadataCommand => {
         const bytes = value === null ? null : Uint8Array.of(value);
-        return { kind: "document", name: "a", key, value: bytes, expectedVersion: null };
+        return { kind: "metadata", name: "a", key, value: bytes, expectedVersion: null };
       };
       run(begun(storage), [createCommand("a"), createCommand("b"), set("k", 1), set("l", 2), set("k", 3)]);
       run(storage, [set("l", null), set("m", 4)], { now: 2_000 });
       const at = (key: string, upTo: number = everything) =>
-        storage.view(toIndex(upTo)).document(toIndex(1), key);
+        storage.view(toIndex(upTo)).metadata(toIndex(1), key);
       expect(at("k", 2)).toBeNull();
       expect(at("k", 3)).toEqual({ key: "k", value: Uint8Array.of(1), version: 3, timestamp: 1_000 });
       expect(at("k")).toMatchObject({ value: Uint8Array.of(3), version: 5 });
       expect([at("l", 4)?.version, at("l")]).toEqual([4, null]);
-      expect(storage.view(everything).document(toIndex(2), "k")).toBeNull();
+      expect(storage.view(everything).metadata(toIndex(2), "k")).toBeNull();
       const listed = (prefix: string, after: string | null, limit: number, upTo = everything) =>
-        storage.documents({ log: toIndex(1), prefix, after, limit, upTo }).map(({ key }) => key);
+        storage.listMetadata({ log: toIndex(1), prefix, after, limit, upTo }).map(({ key }) => key);
       expect(listed("", null, 9)).toEqual(["k", "m"]);
       expect([listed("", null, 1), listed("", "k", 1), listed("l", null, 9)]).toEqual([["k"], ["m"], []]);
       expect(listed("", null, 9, toIndex(4))).toEqual(["k", "l"]);

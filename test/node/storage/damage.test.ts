@@ -9,7 +9,7 @@ import { archive, fill, segmentOf } from "./archived.ts";
 import { appendTo, everything, forkOf, lastIndex, persist, run } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 
-/** A database with a row of each sort: batches, a segment, a producer's batches, a fork, a document, a trim and a deletion. */
+/** A database with a row of each sort: batches, a segment, a producer's batches, a fork, a metadata entry, a trim and a deletion. */
 function varied(): NodeDatabase {
   const database = new NodeDatabase();
   const storage = fill(new SqliteStorage(database));
@@ -18,7 +18,7 @@ function varied(): NodeDatabase {
     createCommand("b"),
     ...[0, 1, 2].map((seq) => appendTo("b", { producer: { id: "p", epoch: 0, seq } })),
     forkOf("a", "fork"),
-    { kind: "document", name: "b", key: "k", value: Uint8Array.of(1), expectedVersion: null },
+    { kind: "metadata", name: "b", key: "k", value: Uint8Array.of(1), expectedVersion: null },
     { kind: "trim", name: "b", before: toSeq(3) },
     createCommand("c"),
     { kind: "delete", name: "c" },
@@ -73,8 +73,8 @@ const reads: readonly ((storage: Storage) => unknown)[] = [
     (storage: Storage) => storage.view(everything).segments(log, 0, 9),
     (storage: Storage) => storage.view(everything).lastBatch(log, "p"),
     (storage: Storage) => storage.view(everything).batch(log, "p", 0, 1),
-    (storage: Storage) => storage.view(everything).documentChangedAt(log, "k"),
-    (storage: Storage) => storage.documents({ ...range, log }),
+    (storage: Storage) => storage.view(everything).metadataChangedAt(log, "k"),
+    (storage: Storage) => storage.listMetadata({ ...range, log }),
   ]),
   (storage) => storage.names(range),
   (storage) => storage.heads(["a", "b", "c", "fork"], everything),

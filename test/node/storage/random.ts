@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../../src/core/log/types.ts";
-import { type Document, isHeld } from "../../../src/core/log/view.ts";
+import { isHeld, type MetadataEntry } from "../../../src/core/log/view.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
 import { type Index, toIndex } from "../../../src/core/raft/types.ts";
 import { evaluate } from "../../../src/node/reading/queries.ts";
@@ -54,7 +54,7 @@ const anyChange: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("document"), name, key: fc.constantFrom("k", "l", "kk") },
+      ...{ kind: fc.constant("metadata"), name, key: fc.constantFrom("k", "l", "kk") },
       ...{ value: fc.option(fc.uint8Array({ maxLength: 2 })), expectedVersion: fc.constant(null) },
     }),
   },
@@ -241,7 +241,7 @@ function playGroup(storage: Storage, steps: readonly Step[], fails: boolean): vo
   }
 }
 
-const dumpDocument = ({ value, ...rest }: Document): unknown => ({ ...rest, value: [...value] });
+const dumpMetadata = ({ value, ...rest }: MetadataEntry): unknown => ({ ...rest, value: [...value] });
 
 /** All that can be read of the logs, compacted or not. */
 export function readable(storage: Storage): unknown {
@@ -310,9 +310,9 @@ function dumpLogs(storage: Storage, upTo: Index): unknown {
     positions: incarnations.flatMap((incarnation) =>
       [0, 2, 5, 9].map((seq) => view.batchAt(incarnation.id, seq)),
     ),
-    documents: incarnations.map(({ id: log }) => [
-      storage.documents({ log, prefix: "", after: null, limit: 2, upTo }).map(dumpDocument),
-      storage.documents({ log, prefix: "k", after: "k", limit: 9, upTo }).map(dumpDocument),
+    metadata: incarnations.map(({ id: log }) => [
+      storage.listMetadata({ log, prefix: "", after: null, limit: 2, upTo }).map(dumpMetadata),
+      storage.listMetadata({ log, prefix: "k", after: "k", limit: 9, upTo }).map(dumpMetadata),
     ]),
     swept: [storage.swept(toIndex(0), 9, upTo), storage.swept(toIndex(3), 1, upTo)],
     batches: incarnations.flatMap(({ id: log, state: { start } }) =>

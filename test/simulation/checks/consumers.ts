@@ -1,4 +1,4 @@
-import { consumerKey, decodeConsumer } from "../../../src/core/log/documents.ts";
+import { consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import type { Consumer, Lease } from "../../../src/core/log/outcome.ts";
 import { require } from "./finding.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
@@ -60,8 +60,8 @@ export function judgeSighting(
 
 /** Whether a lease was over before its holder gave it back, and another took it. */
 export function hasPassedOn(incarnation: ReplayedIncarnation, key: string): boolean {
-  const leases = incarnation.documents
-    .filter((document) => document.key === key)
+  const leases = incarnation.metadataEntries
+    .filter((metadata) => metadata.key === key)
     .map(({ index }) => consumerAt(incarnation, key, index)?.lease ?? null);
   return leases.some((lease, i) => {
     const before = leases[i - 1] ?? null;
@@ -72,16 +72,16 @@ export function hasPassedOn(incarnation: ReplayedIncarnation, key: string): bool
 /** The lease that was there when the leader decided on the entry at `index`, by its clock. */
 function leaseBefore(incarnation: ReplayedIncarnation, key: string, index: number): Lease | null {
   const lease = consumerAt(incarnation, key, index - 1)?.lease ?? null;
-  const madeAt = incarnation.document(key, index)?.madeAt ?? Number.NaN;
+  const madeAt = incarnation.metadata(key, index)?.madeAt ?? Number.NaN;
   // One that would last much longer than it was asked for was taken by a clock that was ahead.
   const leftMs = lease === null ? 0 : lease.until - madeAt;
   return leftMs > 0 && leftMs <= (lease?.ms ?? 0) * 1.1 ? lease : null;
 }
 
 function consumerAt(incarnation: ReplayedIncarnation, key: string, index: number): Consumer | null {
-  const document = incarnation.document(key, index);
-  if (document === null || document.value === null) return null;
-  return { ...decodeConsumer(document.value), version: document.index };
+  const metadata = incarnation.metadata(key, index);
+  if (metadata === null || metadata.value === null) return null;
+  return { ...decodeConsumer(metadata.value), version: metadata.index };
 }
 
 const isSame = (a: Consumer | null, b: Consumer | null): boolean => JSON.stringify(a) === JSON.stringify(b);

@@ -11,7 +11,7 @@ interface Rows {
 
 /**
  * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest incarnation's
- * state, documents, segments, and batches from the first record on that can be read and is in no segment.
+ * state, metadata entries, segments, and batches from the first record on that can be read and is in no segment.
  */
 export function liveRows(replay: Replay, index: number, entryAt: (index: number) => Entry): Rows {
   const live = new Map<number, boolean>();
@@ -34,7 +34,9 @@ export function liveRows(replay: Replay, index: number, entryAt: (index: number)
 function rowsOf(incarnation: ReplayedIncarnation, index: number): ReadonlyMap<number, boolean> {
   const needed = firstNeeded(incarnation, index);
   if (needed === Number.POSITIVE_INFINITY) return new Map([[incarnation.stateIndex, true]]);
-  const documents = new Map(incarnation.documents.map((document) => [document.key, document.index]));
+  const metadataEntries = new Map(
+    incarnation.metadataEntries.map((metadata) => [metadata.key, metadata.index]),
+  );
   const first = Math.max(needed, incarnation.state.archived);
   const batches = incarnation.batches.filter((batch) => batch.end > first).map((batch) => batch.index);
   const segments = incarnation.segments
@@ -43,7 +45,7 @@ function rowsOf(incarnation: ReplayedIncarnation, index: number): ReadonlyMap<nu
   // It identifies a retry, even if its records are trimmed or archived.
   const lastOf = new Map(incarnation.batches.map((batch) => [batch.producer, batch.index]));
   lastOf.delete(null);
-  const whole = [incarnation.stateIndex, ...documents.values(), ...batches, ...segments];
+  const whole = [incarnation.stateIndex, ...metadataEntries.values(), ...batches, ...segments];
   return new Map([
     ...[...lastOf.values()].map((row) => [row, false] as const),
     ...whole.map((row) => [row, true] as const),

@@ -1,4 +1,4 @@
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/documents.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
 import { isDeletable } from "../clients/log-names.ts";
 import type { Coverage } from "../world/trace.ts";
 import { hasPassedOn } from "./consumers.ts";
@@ -12,8 +12,10 @@ export function countReached(replay: Replay, coverage: Coverage): void {
 }
 
 function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {
-  const { source, state, name, documents } = incarnation;
-  const consumers = new Set(documents.map(({ key }) => key).filter((key) => key.startsWith(CONSUMER_PREFIX)));
+  const { source, state, name, metadataEntries } = incarnation;
+  const consumers = new Set(
+    metadataEntries.map(({ key }) => key).filter((key) => key.startsWith(CONSUMER_PREFIX)),
+  );
   const isForkedInside = source !== null && source.segmentStart(state.start) < state.start;
   return [
     ...incarnation.segments.map(() => "records were archived"),
@@ -24,7 +26,9 @@ function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {
     ...([...consumers].some((key) => hasPassedOn(incarnation, key))
       ? ["a lease passed to another holder"]
       : []),
-    ...(documents.some(({ key }) => key === APP_SNAPSHOT_KEY) ? ["an application saved its state"] : []),
+    ...(metadataEntries.some(({ key }) => key === APP_SNAPSHOT_KEY)
+      ? ["an application saved its state"]
+      : []),
     ...(state.closed ? ["a log was closed"] : []),
     ...(!isDeletable(name) && Number.isFinite(incarnation.endedAt) ? ["a log's time was over"] : []),
     ...(!isDeletable(name) && state.earliest > state.start ? ["records were not retained any more"] : []),

@@ -1,13 +1,13 @@
-import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/documents.ts";
 import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
+import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
 import type {
   AlterEntry,
   ArchiveEntry,
   Batch,
   CreateEntry,
-  DocumentEntry,
   LogEntry,
   ProducerTuple,
+  SetMetadataEntry,
 } from "../../../src/core/log/types.ts";
 import type { Entry, Index } from "../../../src/core/raft/types.ts";
 import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
@@ -139,18 +139,18 @@ export class Replay {
     if (logged.kind === "alter") this.#trim(index, incarnation, logged, madeAt);
     if ("state" in logged) noteChanges(incarnation, logged.state, madeAt);
     if (logged.kind === "alter") this.#alter(index, incarnation, logged.state);
-    if (logged.kind === "document") this.#document(index, incarnation, logged, madeAt);
+    if (logged.kind === "metadata") this.#metadata(index, incarnation, logged, madeAt);
     if (logged.kind === "archive") this.#archive(index, incarnation, logged);
     return incarnation;
   }
 
-  #document(
+  #metadata(
     index: Index,
     incarnation: ReplayedIncarnation,
-    { key, value }: DocumentEntry,
+    { key, value }: SetMetadataEntry,
     madeAt: number,
   ): void {
-    incarnation.documents.push({ index, key, value, madeAt });
+    incarnation.metadataEntries.push({ index, key, value, madeAt });
     if (key.startsWith(CONSUMER_PREFIX)) requireNext(incarnation, key, index);
     const saved = key === APP_SNAPSHOT_KEY ? incarnation.appSnapshot(index) : null;
     if (saved === null) return;

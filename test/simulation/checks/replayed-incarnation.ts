@@ -1,4 +1,4 @@
-import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/documents.ts";
+import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/metadata.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import type { AppSnapshot, LogState, Segment } from "../../../src/core/log/types.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
@@ -19,7 +19,7 @@ interface ReplayedBatch {
   readonly producer: string | null;
 }
 
-interface ReplayedDocument {
+interface ReplayedMetadata {
   readonly index: number;
   readonly key: string;
   readonly value: Uint8Array | null;
@@ -52,7 +52,7 @@ export class ReplayedIncarnation {
   readonly records: number[];
   /** Its own. */
   readonly batches: ReplayedBatch[] = [];
-  readonly documents: ReplayedDocument[] = [];
+  readonly metadataEntries: ReplayedMetadata[] = [];
   /** All fencing tokens that it got, and when. */
   readonly fences: Change[] = [];
   /** All changes of its retention, as JSON. */
@@ -118,7 +118,7 @@ export class ReplayedIncarnation {
 
   /** The application's snapshot as of `index`. */
   appSnapshot(index: number): AppSnapshot | null {
-    const value = this.document(APP_SNAPSHOT_KEY, index)?.value ?? null;
+    const value = this.metadata(APP_SNAPSHOT_KEY, index)?.value ?? null;
     return value && decodeAppSnapshot(value);
   }
 
@@ -127,8 +127,8 @@ export class ReplayedIncarnation {
     return this.source?.firstEver ?? this.state.start;
   }
 
-  /** The newest entry of a document as of `index`. */
-  document(key: string, index: number): ReplayedDocument | null {
-    return this.documents.findLast((it) => it.key === key && it.index <= index) ?? null;
+  /** The newest version of a metadata entry as of `index`. */
+  metadata(key: string, index: number): ReplayedMetadata | null {
+    return this.metadataEntries.findLast((it) => it.key === key && it.index <= index) ?? null;
   }
 }

@@ -63,10 +63,10 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
       `${name} ends elsewhere`);
     if (!incarnation.isPresentAt(upTo)) continue;
     living.push(name);
-    for (const key of new Set(incarnation.documents.map((document) => document.key))) {
-      const found = view.document(incarnation.id, key)?.value ?? null;
-      const isRight = String(found) === String(incarnation.document(key, upTo)?.value ?? null);
-      require(isRight, "storage", () => `document ${key} of ${name} is wrong`);
+    for (const key of new Set(incarnation.metadataEntries.map((metadata) => metadata.key))) {
+      const found = view.metadata(incarnation.id, key)?.value ?? null;
+      const isRight = String(found) === String(incarnation.metadata(key, upTo)?.value ?? null);
+      require(isRight, "storage", () => `metadata entry ${key} of ${name} is wrong`);
     }
   }
   const names = storage.names({ prefix: "", after: null, limit: living.length + 1, upTo });

@@ -26,7 +26,7 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
   const { commits } = world.oracle;
   const write = (name: string, count: number): void => {
     for (let i = 0; i < count; i++)
-      commit({ kind: "document", name, key: String(i), value: Uint8Array.of(i), expectedVersion: null });
+      commit({ kind: "metadata", name, key: String(i), value: Uint8Array.of(i), expectedVersion: null });
   };
   const compact = (): void => write(filler, 2 * world.plan.options.tailEntries + 2);
   const catchUp = (index: number): void => {

@@ -27,7 +27,7 @@ export class Churner extends Client {
       "append",
       "append",
       "trim",
-      "document",
+      "metadata",
       "delete",
       "read",
       "read",
@@ -35,7 +35,7 @@ export class Churner extends Client {
     if (kind === "append") this.#append();
     else if (kind === "read") this.#read();
     else if (kind === "trim") this.#trim();
-    else if (kind === "document") this.#document();
+    else if (kind === "metadata") this.#metadata();
     else if (kind === "fence") this.#command({ kind, name, token: `${name}/${this.#tokens++}` }, () => {});
     else this.#command(kind === "create" ? createCommand(name) : { kind, name }, () => {});
   }
@@ -53,11 +53,11 @@ export class Churner extends Client {
     this.#command({ kind: "trim", name: this.#log.name, before }, () => {});
   }
 
-  #document(): void {
+  #metadata(): void {
     const { random } = this.ground.world;
     const value = random.chance(0.2) ? null : Uint8Array.of(random.between(0, 255));
     const key = random.pick(["a", "b"]);
-    this.#command({ kind: "document", name: this.#log.name, key, value, expectedVersion: null }, () => {});
+    this.#command({ kind: "metadata", name: this.#log.name, key, value, expectedVersion: null }, () => {});
   }
 
   #command(command: Command, done: (answer: Answer) => void): void {

@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/core/log/documents.ts";
+import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/core/log/metadata.ts";
 import type { Consumer } from "../../../src/core/log/outcome.ts";
 import type { ConsumerCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -118,7 +118,7 @@ export class LeaseHolder extends Client {
     const consistency = world.random.pick(["linearizable", "local"] as const);
     const least = consistency === "linearizable" ? histories.acknowledgedIndex : 0;
     const { name } = this.#log;
-    const query = { kind: "documents", name, prefix: CONSUMER_PREFIX, after: null, limit: 1 } as const;
+    const query = { kind: "metadata-list", name, prefix: CONSUMER_PREFIX, after: null, limit: 1 } as const;
     this.ask({ kind: "query", query, consistency, minIndex: toIndex(0) }, (answer) => {
       if (answer !== null) this.#saw(least, answer);
       this.start();
@@ -127,13 +127,13 @@ export class LeaseHolder extends Client {
 
   #saw(least: number, answer: Answer): void {
     this.countAnswer(answer);
-    if (answer.kind !== "result" || answer.result.kind !== "documents") return;
+    if (answer.kind !== "result" || answer.result.kind !== "metadata-list") return;
     const { index, result } = answer;
     require(index >= least, "read covers what was acknowledged", () => `index ${index} is below ${least}`);
-    const [document] = result.documents;
-    require(document === undefined || document.key === consumerKey(consumer), "answers", () =>
-      `${document?.key} is no consumer of ${this.#log.name}`);
-    const seen = document === undefined ? null : consumerIn(document);
+    const [metadata] = result.entries;
+    require(metadata === undefined || metadata.key === consumerKey(consumer), "answers", () =>
+      `${metadata?.key} is no consumer of ${this.#log.name}`);
+    const seen = metadata === undefined ? null : consumerIn(metadata);
     this.#log.consumerSightings.push({ consumer, index, seen });
     if (seen !== null && seen.version > (this.#known?.version ?? 0)) this.#known = seen;
   }

@@ -1,4 +1,4 @@
-import { APP_SNAPSHOT_KEY } from "../../../src/core/log/documents.ts";
+import { APP_SNAPSHOT_KEY } from "../../../src/core/log/metadata.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";
@@ -20,7 +20,7 @@ export class Summarizer extends LogUser {
       this.command(log, { kind: "snapshot", name, before, value: Uint8Array.of(random.below(256)) });
     else
       this.command(log, {
-        kind: "document",
+        kind: "metadata",
         name,
         key: APP_SNAPSHOT_KEY,
         value: null,

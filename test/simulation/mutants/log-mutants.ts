@@ -15,7 +15,7 @@ export const logMutants: readonly Mutant[] = [
     fault: "start < ?3 AND",
   },
   {
-    name: "a document goes with the value that replaces it",
+    name: "a metadata entry goes with the value that replaces it",
     file: "src/node/storage/sqlite-dead.ts",
     original: '"?3 - 1"',
     fault: '"?3"',
@@ -167,34 +167,34 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a lease excludes no one",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
-    file: "src/core/log/decide-document.ts",
+    file: "src/core/log/decide-metadata.ts",
     original: 'if (lease !== null && lease.holder !== holder) return { reason: "lease-held", lease };',
     fault: "",
   },
   {
     name: "a lease that is over still lets its holder move",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
-    file: "src/core/log/decide-document.ts",
+    file: "src/core/log/decide-metadata.ts",
     original: 'if (lease === null && movesUnder) return { reason: "lease-held", lease };',
     fault: "",
   },
   {
     name: "a lease ends a little early",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
-    file: "src/core/log/decide-document.ts",
+    file: "src/core/log/decide-metadata.ts",
     original: "isInForce(lease, now) ? lease : null;",
     fault: "isInForce(lease, now + 20) ? lease : null;",
   },
   {
     name: "a lease that a wrong clock made longer is believed",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
-    file: "src/core/log/documents.ts",
+    file: "src/core/log/metadata.ts",
     original: "now < until && until - now <= ms * clockTolerance;",
     fault: "now < until && ms > 0;",
   },
   {
     name: "a consumer is written to whatever its version",
-    file: "src/core/log/decide-document.ts",
+    file: "src/core/log/decide-metadata.ts",
     original:
       'if (expectedVersion !== null && expectedVersion !== version) return { reason: "version-mismatch", version };\n  return position',
     fault: "return position",
@@ -300,7 +300,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "an older snapshot of a log replaces a newer one",
     suits: (plan) => isLively(plan) && plan.clients.summarizers > 0,
-    file: "src/core/log/decide-document.ts",
+    file: "src/core/log/decide-metadata.ts",
     original: "present.before >= before",
     fault: "present.before === before",
   },

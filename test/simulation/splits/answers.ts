@@ -17,8 +17,8 @@ import type { Machine } from "./machine.ts";
 
 export const listQuery = { kind: "names", prefix: "log", after: null, limit: 1_000 } as const;
 
-export const documentsQuery = (name: string) =>
-  ({ kind: "documents", name, prefix: "", after: null, limit: 100 }) as const;
+export const metadataQuery = (name: string) =>
+  ({ kind: "metadata-list", name, prefix: "", after: null, limit: 100 }) as const;
 
 export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): PageQuery => ({
   ...{ kind: "page", name, from, until: null },
@@ -29,7 +29,7 @@ export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): Pa
 export function probe({ name: node }: Machine, replica: Replica, index: Index, ledger: Ledger): void {
   const about = (name: string): readonly Query[] =>
     hasSlot(ledger.slots(index), ledger.version(name, index)?.slot ?? -1)
-      ? [pageQuery(name, { at: "earliest" }), documentsQuery(name)]
+      ? [pageQuery(name, { at: "earliest" }), metadataQuery(name)]
       : [{ kind: "describe", name }];
   for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
     const result = replica.result(query, index);
@@ -80,8 +80,8 @@ function gist(result: QueryResult): unknown {
       return [result.log, result.tail, result.state, recordsIn(result.batches, result.from, result.next)];
     case "description":
       return [result.log, result.tail, result.state];
-    case "documents":
-      return result.documents.map(({ key, version, value }) => [key, version, [...value]]);
+    case "metadata-list":
+      return result.entries.map(({ key, version, value }) => [key, version, [...value]]);
     case "names":
       return result.names;
     case "ends":
@@ -104,8 +104,8 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
   if (version === null || version.deleted) return "no log";
   const { log, records, state } = version;
   if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];
-  return query.kind === "documents" ? documentsOf(version) : [log, records.length, state];
+  return query.kind === "metadata-list" ? metadataOf(version) : [log, records.length, state];
 }
 
-const documentsOf = ({ documents }: Version): unknown =>
-  [...documents].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, one]) => [key, one.version, [...one.value]]);
+const metadataOf = ({ metadata }: Version): unknown =>
+  [...metadata].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, one]) => [key, one.version, [...one.value]]);

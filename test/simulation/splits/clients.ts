@@ -6,7 +6,7 @@ import { newest, notOlderThan } from "../../../src/routing/context.ts";
 import { require } from "../checks/finding.ts";
 import type { Histories, LogHistory, OpenAppend } from "../clients/history.ts";
 import { encodeBatch, recordsIn } from "../clients/payload.ts";
-import { documentsQuery, pageQuery } from "./answers.ts";
+import { metadataQuery, pageQuery } from "./answers.ts";
 import { Isolate } from "./isolate.ts";
 import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
@@ -196,8 +196,8 @@ class Churner extends Client {
     if (random.chance(0.25)) {
       const query = random.pick([
         pageQuery(name, { at: "earliest" }),
-        documentsQuery(`${name}0`),
-        documentsQuery(name),
+        metadataQuery(`${name}0`),
+        metadataQuery(name),
       ]);
       await this.isolate.query(query, random.chance(0.6) ? newest : notOlderThan(0));
     } else if (version === null || version.deleted || random.chance(0.1))

@@ -20,7 +20,7 @@ export interface Version {
   readonly timestamp: number;
   /** Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier incarnation. */
   readonly records: readonly number[];
-  readonly documents: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
+  readonly metadata: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
 }
 
 /**
@@ -85,11 +85,11 @@ export class Ledger {
 
   /** The index of a step of the split at a slot; null: there is none up to `index`. */
   step(at: number, step: Step, index = this.last): number | null {
-    return this.version(SHARDS_LOG, index)?.documents.get(stepKey(at, step))?.version ?? null;
+    return this.version(SHARDS_LOG, index)?.metadata.get(stepKey(at, step))?.version ?? null;
   }
 
   slots(index = this.last): Slots {
-    const keys = [...(this.version(SHARDS_LOG, index)?.documents.keys() ?? [])];
+    const keys = [...(this.version(SHARDS_LOG, index)?.metadata.keys() ?? [])];
     const splitPoints = keys
       .filter((key) => key.endsWith(":split"))
       .map((key) => Number(key.split(/[#:]/)[1]));
@@ -104,7 +104,7 @@ export class Ledger {
 
   /** The slot at which to look for a name, if another shard has it; else null. */
   pointer(name: string, index = this.last): number | null {
-    const alias = this.version(ALIASES_LOG, index)?.documents.get(name);
+    const alias = this.version(ALIASES_LOG, index)?.metadata.get(name);
     const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
     return slot === undefined || hasSlot(this.slots(index), slot) ? null : slot;
   }
@@ -139,7 +139,7 @@ export class Ledger {
     const inherited = state.fork === null ? [] : (this.incarnation(state.fork.source)?.records ?? []);
     const records = Array.from({ length: start }, (_, seq) => inherited[seq] ?? -1);
     const slot = slotOfLog(logged);
-    return { index, name, log: index, slot, state, deleted: false, timestamp, records, documents: new Map() };
+    return { index, name, log: index, slot, state, deleted: false, timestamp, records, metadata: new Map() };
   }
 }
 
@@ -153,9 +153,9 @@ function changed(before: Version, logged: LogEntry, index: number): Version {
     deleted: logged.kind === "delete",
     records: batch === null ? before.records : [...before.records, ...decodeBatch(batch.records)],
   };
-  if (logged.kind !== "document") return version;
-  const documents = new Map(before.documents);
-  if (logged.value === null) documents.delete(logged.key);
-  else documents.set(logged.key, { version: index, value: logged.value });
-  return { ...version, documents };
+  if (logged.kind !== "metadata") return version;
+  const metadata = new Map(before.metadata);
+  if (logged.value === null) metadata.delete(logged.key);
+  else metadata.set(logged.key, { version: index, value: logged.value });
+  return { ...version, metadata };
 }

@@ -141,8 +141,8 @@ export class Oracle {
     if (entry.kind === "configuration") this.#reconfigured(ledger);
     this.#world.say(() => `${shard} commits ${entry.index}: ${describe(entry, logged, version)}`);
     if (logged === null || version === null) return;
-    if (logged.kind === "document" && version.name === SHARDS_LOG) this.#stepped(ledger, logged.key);
-    if (logged.kind === "document" && version.name === ALIASES_LOG) {
+    if (logged.kind === "metadata" && version.name === SHARDS_LOG) this.#stepped(ledger, logged.key);
+    if (logged.kind === "metadata" && version.name === ALIASES_LOG) {
       require(this.#owner(slotOf(logged.key)) === ledger, "one owner", () =>
         `${shard} aliases ${logged.key}`);
       this.#world.coverage.count("reached: an alias was written");
@@ -209,7 +209,7 @@ export class Oracle {
     const at = Number(slot);
     const shard = shardNameAt("main", at);
     const heir = this.#ledgers.get(shard);
-    const plan = ledger.version(SHARDS_LOG)?.documents.get(stepKey(at, "planned"));
+    const plan = ledger.version(SHARDS_LOG)?.metadata.get(stepKey(at, "planned"));
     const [regions] = unpack(plan?.value ?? new Uint8Array());
     coverage.count(`reached: step ${step}`);
     if (step === "planned") coverage.count(`reached: a split by ${this.#world.plan.cause}`);
@@ -245,7 +245,7 @@ function entryAt({ disk, name }: Machine, index: number): Entry {
 function describe({ kind, data }: Entry, logged: LogEntry | null, version: Version | null): string {
   if (logged === null || version === null) return `${kind} ${new TextDecoder().decode(data)}`;
   const { name, log, slot, records, state } = version;
-  const key = logged.kind === "document" ? ` ${logged.key}` : "";
+  const key = logged.kind === "metadata" ? ` ${logged.key}` : "";
   const source = state.fork === null ? "" : `, fork of ${state.fork.source}`;
   return `${logged.kind} ${name}${key} (incarnation ${log}, slot ${slot}, tail ${records.length}${source})`;
 }

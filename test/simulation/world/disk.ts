@@ -1,5 +1,5 @@
 import type { LogId } from "../../../src/core/log/types.ts";
-import type { Document, Incarnation, LogView } from "../../../src/core/log/view.ts";
+import type { Incarnation, LogView, MetadataEntry } from "../../../src/core/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
@@ -15,9 +15,9 @@ import {
 import type {
   BatchRange,
   Boot,
-  DocumentRange,
   Holding,
   LogHead,
+  MetadataRange,
   NameRange,
   RowOwner,
   Storage,
@@ -294,7 +294,7 @@ export class Disk implements Storage {
     return this.#inner.ownerOf(index);
   }
 
-  keys(range: DocumentRange): readonly string[] {
+  keys(range: MetadataRange): readonly string[] {
     return this.#inner.keys(range);
   }
 
@@ -314,7 +314,7 @@ export class Disk implements Storage {
     return this.#inner.batchEntries(range);
   }
 
-  steps(): readonly Document[] {
+  steps(): readonly MetadataEntry[] {
     return this.#inner.steps();
   }
 
@@ -338,8 +338,8 @@ export class Disk implements Storage {
     return this.#inner.heads(names, upTo);
   }
 
-  documents(range: DocumentRange): readonly Document[] {
-    return this.#inner.documents(range);
+  listMetadata(range: MetadataRange): readonly MetadataEntry[] {
+    return this.#inner.listMetadata(range);
   }
 
   swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {

@@ -171,9 +171,9 @@ async function restoreSubscriptions(
   const taken = new Set((await timberline.subscriptions()).map(({ id }) => id));
   const byName = new Map(logs.map((log) => [log.name, log]));
   const refused: string[] = [];
-  for (const [id, document] of subscriptions) {
+  for (const [id, metadata] of subscriptions) {
     if (taken.has(id)) continue;
-    const saved = decodeSubscription(document);
+    const saved = decodeSubscription(metadata);
     try {
       await make(timberline.subscription(id), saved, byName);
     } catch (error) {

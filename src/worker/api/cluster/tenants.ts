@@ -1,5 +1,5 @@
-import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/documents.ts";
 import { TENANTS_LOG } from "../../../core/log/limits.ts";
+import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
@@ -84,15 +84,16 @@ export const listTenants = route({
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
   async handle({ c, query: { cursor: after = null }, context }) {
     const ctx = await context();
-    const stored = { kind: "documents", name: TENANTS_LOG, prefix: "", after, limit: pageMax + 1 } as const;
+    const range = { prefix: "", after, limit: pageMax + 1 };
+    const stored = { kind: "metadata-list", name: TENANTS_LOG, ...range } as const;
     const { result } = await ask(ctx, stored, newest);
-    const documents = result.kind === "documents" ? result.documents : [];
+    const entries = result.kind === "metadata-list" ? result.entries : [];
     const seen = await seenBy(ctx, true);
     const active = [...seen.measures.map(({ tenant }) => tenant), ...(seen.owners?.keys() ?? [])];
-    const all = [...new Set([...active, ...documents.map(({ key }) => key)])]
+    const all = [...new Set([...active, ...entries.map(({ key }) => key)])]
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
       .sort();
-    const limited = documents.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
+    const limited = entries.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
     const page = all.slice(0, pageMax);
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
     const tenants = (await holdingsOf(ctx, shown, newest)).map((held) => tenantOf(held, seen));
@@ -160,7 +161,7 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
 async function storeIn(there: RequestContext, key: string, value: Uint8Array): Promise<void> {
   await carryOut(there, createCommand(TENANTS_LOG));
   try {
-    await carryOut(there, { kind: "document", name: TENANTS_LOG, key, value, expectedVersion: null });
+    await carryOut(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
     if (!(error instanceof Problem && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
     // The newer change may be this one: a shard inherits what was stored just before its split.
@@ -171,10 +172,10 @@ async function storeIn(there: RequestContext, key: string, value: Uint8Array): P
 
 /** The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true. */
 async function storedIn(there: RequestContext, prefix: string, fresh: Freshness) {
-  const first = { kind: "documents", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
+  const first = { kind: "metadata-list", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
   const { result, index } = await ask(there, first, fresh);
-  const [document] = result.kind === "documents" ? result.documents : [];
-  return { stored: document?.key === prefix ? document.value : null, index };
+  const [entry] = result.kind === "metadata-list" ? result.entries : [];
+  return { stored: entry?.key === prefix ? entry.value : null, index };
 }
 
 /** What the objects of a cluster have seen of its tenants. */

@@ -1,5 +1,5 @@
-import { APP_SNAPSHOT_KEY } from "../../../core/log/documents.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../../core/log/limits.ts";
+import { APP_SNAPSHOT_KEY } from "../../../core/log/metadata.ts";
 import { encodeRecords, type LogRecord } from "../../../core/log/records.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { blanksEnd, JSON_DEPTH_MAX, none, valueEnd } from "../../../protocol/http/json-scanner.ts";
@@ -138,7 +138,7 @@ export const deleteSnapshot = route({
   responses: { 204: { description: "The log has no snapshot." } },
   async handle({ c, params: { log: name }, context }) {
     await carryOut(await context(), {
-      kind: "document",
+      kind: "metadata",
       name,
       key: APP_SNAPSHOT_KEY,
       value: null,

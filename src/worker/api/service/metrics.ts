@@ -1,4 +1,4 @@
-import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/documents.ts";
+import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/metadata.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
@@ -184,14 +184,14 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
 
 async function consumersOf(ctx: RequestContext, log: string): Promise<readonly Consumption[]> {
   const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
-  const { result, shard } = await ask(ctx, { kind: "documents", name: log, ...page }, here);
-  if (result.kind !== "documents" || result.documents.length === 0) return [];
+  const { result, shard } = await ask(ctx, { kind: "metadata-list", name: log, ...page }, here);
+  if (result.kind !== "metadata-list" || result.entries.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
   const { result: after } = await askShard({ ...ctx, shard }, { kind: "ends", names: [log] }, here);
   const tail = after.ends[0]?.tail ?? 0;
-  return result.documents.map((document) => {
-    const { position } = consumerIn(document);
-    const consumer = document.key.slice(CONSUMER_PREFIX.length);
+  return result.entries.map((entry) => {
+    const { position } = consumerIn(entry);
+    const consumer = entry.key.slice(CONSUMER_PREFIX.length);
     return {
       labels: { cluster: ctx.shard.name, log, consumer },
       position,

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { ITEM_BYTES } from "../../../../src/core/log/documents.ts";
+import { ITEM_BYTES } from "../../../../src/core/log/metadata.ts";
 import { Harness, problem } from "../harness.ts";
 import { fourShards, logIn, stop } from "./four-shards.ts";
 
@@ -140,12 +140,12 @@ describe("a tenant", () => {
   const limit = (api: Harness, prefix: string) =>
     api.sendJson("PUT", `${cluster}/tenants/${prefix}/limits`, { logs: 5 });
 
-  /** The shards whose leaders were asked to store a document. */
+  /** The shards whose leaders were asked to store a metadata entry. */
   const storing = ({ nodes }: Harness): readonly string[] =>
     [
       ...new Set(
         nodes.asked
-          .filter(({ request }) => request.kind === "command" && request.command.kind === "document")
+          .filter(({ request }) => request.kind === "command" && request.command.kind === "metadata")
           .map(({ shard }) => shard),
       ),
     ].sort();

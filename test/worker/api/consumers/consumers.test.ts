@@ -183,7 +183,7 @@ describe("a consumer's deletion", () => {
     api.nodes.clock += 1;
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (node, request, options) => {
-      const isDeletion = request.kind === "command" && request.command.kind === "document";
+      const isDeletion = request.kind === "command" && request.command.kind === "metadata";
       if (isDeletion) {
         api.nodes.ask = ask;
         await put({ position: 7, ...lease("another") });
@@ -206,7 +206,7 @@ describe("the list of consumers", () => {
     await api.send("PUT", "/v1/logs/other");
     await api.sendJson("PUT", "/v1/logs/other/consumers/x", { position: 0 });
     await api.command({
-      kind: "document",
+      kind: "metadata",
       name: "a",
       key: "d",
       value: new Uint8Array(),

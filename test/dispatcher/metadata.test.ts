@@ -18,18 +18,18 @@ test("reading creates no log, and writing creates it once", async () => {
   expect(backing.commands).toEqual([]);
   expect(await store.put("a", named("1"), 0)).toBeGreaterThan(0);
   await store.put("b", named("2"), 0);
-  expect(backing.commands.map(({ kind }) => kind)).toEqual(["document", "create", "document", "document"]);
+  expect(backing.commands.map(({ kind }) => kind)).toEqual(["metadata", "create", "metadata", "metadata"]);
   expect(await backing.query({ kind: "describe", name: SUBSCRIPTIONS_LOG })).toMatchObject({ tail: 0 });
 });
 
-test("a document is found by its whole key", async () => {
+test("a metadata entry is found by its whole key", async () => {
   const { store } = fresh();
   await store.put("s:ab", named("1"), 0);
   expect(await store.get("s:a")).toBeNull();
   expect((await store.get("s:ab"))?.subscription.id).toBe("1");
 });
 
-test("all documents with a prefix are found, for any number of them", async () => {
+test("all metadata entries with a prefix are found, for any number of them", async () => {
   const { store } = fresh();
   const keys = Array.from({ length: 50 }, (_, i) => `s:${String(i).padStart(2, "0")}`);
   for (const key of [...keys, "key:signing"]) await store.put(key, named(key), 0);

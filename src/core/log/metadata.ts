@@ -1,10 +1,10 @@
 import { TENANTS_LOG } from "./limits.ts";
 import type { Consumer, Lease } from "./outcome.ts";
 import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
-import type { AppSnapshot, DocumentEntry, LogId } from "./types.ts";
-import type { Document, LogView } from "./view.ts";
+import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
+import type { LogView, MetadataEntry } from "./view.ts";
 
-/** The part of a consumer that its document holds. The consumer's version is the document's version. */
+/** The part of a consumer that its metadata entry holds. The consumer's version is the metadata entry's version. */
 type StoredConsumer = Omit<Consumer, "version">;
 
 /** A new leader's clock may be behind by a tenth of the lease. */
@@ -30,8 +30,8 @@ const consumerCodec = tuple<StoredConsumer>({
 
 export const encodeConsumer = (consumer: StoredConsumer): Uint8Array => pack(consumerCodec.write(consumer));
 
-/** The consumer that a document holds. Throws `CodecError`. */
-export function consumerIn({ value, version }: Document): Consumer {
+/** The consumer that a metadata entry holds. Throws `CodecError`. */
+export function consumerIn({ value, version }: MetadataEntry): Consumer {
   return { ...decodeConsumer(value), version };
 }
 
@@ -55,8 +55,8 @@ export interface StoredAppSnapshot extends AppSnapshot {
 
 /** The snapshot of an incarnation; null if it has none. A fork does not have its source's snapshot. */
 export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | null {
-  const document = view.document(log, APP_SNAPSHOT_KEY);
-  return document && { ...decodeAppSnapshot(document.value), timestamp: document.timestamp };
+  const metadata = view.metadata(log, APP_SNAPSHOT_KEY);
+  return metadata && { ...decodeAppSnapshot(metadata.value), timestamp: metadata.timestamp };
 }
 
 /** What a tenant may use. Null: no such limit. */
@@ -91,13 +91,13 @@ export const ITEM_BYTES = 1_024;
 /** The bytes that a producer counts as once its last batch has lost its records. That row has the id in its data, a column and an index. */
 export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
-/** The bytes that an entry adds to a log's documents. Only a snapshot counts with its size, so only it can add less than 0. */
-export function documentGrowth({ log, key, value }: DocumentEntry, view: LogView): number {
+/** The bytes that an entry adds to a log's metadata. Only a snapshot counts with its size, so only it can add less than 0. */
+export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogView): number {
   if (value === null) return 0;
-  const old = view.document(log, key);
+  const old = view.metadata(log, key);
   const grown = key === APP_SNAPSHOT_KEY ? value.length - (old?.value.length ?? 0) : 0;
-  // A removed document has counted all along.
-  return grown + (old === null && view.documentChangedAt(log, key) === 0 ? ITEM_BYTES : 0);
+  // A removed metadata entry has counted all along.
+  return grown + (old === null && view.metadataChangedAt(log, key) === 0 ? ITEM_BYTES : 0);
 }
 
 const bound = nullable(toNatural);
@@ -108,7 +108,7 @@ const limitsCodec = tuple<Limits>({
   subscriptions: bound,
 });
 
-/** The document that stores limits. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
+/** The metadata entry that stores limits. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
 export const encodeLimits = (limits: Limits): Uint8Array => pack(limitsCodec.write(limits));
 
 /** Decodes what `encodeLimits` gave. Throws `CodecError`. */
@@ -119,8 +119,8 @@ export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {
   const incarnation = tenant === "" ? null : view.incarnation(TENANTS_LOG);
   if (incarnation === null) return [];
   return Array.from(tenant, (_, at) => tenant.slice(0, at + 1)).flatMap((prefix) => {
-    const document = view.document(incarnation.id, prefix);
-    const limits = document === null ? noLimits : decodeLimits(document.value);
+    const metadata = view.metadata(incarnation.id, prefix);
+    const limits = metadata === null ? noLimits : decodeLimits(metadata.value);
     return hasLimits(limits) ? { prefix, ...limits } : [];
   });
 }

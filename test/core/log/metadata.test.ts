@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
-import { APP_SNAPSHOT_KEY, decodeConsumer, encodeConsumer } from "../../../src/core/log/documents.ts";
 import { ENTRY_BYTES_MAX } from "../../../src/core/log/limits.ts";
+import { APP_SNAPSHOT_KEY, decodeConsumer, encodeConsumer } from "../../../src/core/log/metadata.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import {
   type Command,
   type ConsumerCommand,
-  type DocumentCommand,
+  type MetadataCommand,
   toSeq,
 } from "../../../src/core/log/types.ts";
 import { appendTo, begun, everything, run, snapshotOf } from "../../node/storage/fixture.ts";
@@ -15,22 +15,22 @@ import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const three: readonly Command[] = [createCommand("a"), appendTo("a", { count: 3 })];
 
-describe("a document", () => {
-  const set = (value: number | null, expectedVersion: number | null = null): DocumentCommand => {
+describe("a metadata entry", () => {
+  const set = (value: number | null, expectedVersion: number | null = null): MetadataCommand => {
     const bytes = value === null ? null : Uint8Array.of(value);
-    return { kind: "document", name: "a", key: "k", value: bytes, expectedVersion };
+    return { kind: "metadata", name: "a", key: "k", value: bytes, expectedVersion };
   };
   const versionOf = (version: number) => refused({ reason: "version-mismatch", version });
 
   it("has as its version the entry that set it, which the next write may expect", () => {
-    expect(outcomeAfter(three, set(1, 0))).toEqual({ kind: "documented", version: 90 });
+    expect(outcomeAfter(three, set(1, 0))).toEqual({ kind: "metadata-set", version: 90 });
     expect(decideAfter([...three, set(1)], set(2, 0))).toEqual(versionOf(3));
     expect(decideAfter([...three, set(1)], set(2, 3)).kind).toBe("propose");
     expect(decideAfter(three, set(2, 3))).toEqual(versionOf(0));
   });
 
   it("that was removed does not exist", () => {
-    expect(outcomeAfter([...three, set(1)], set(null, 3))).toEqual({ kind: "documented", version: 0 });
+    expect(outcomeAfter([...three, set(1)], set(null, 3))).toEqual({ kind: "metadata-set", version: 0 });
     expect(decideAfter([...three, set(1), set(null)], set(2, 0)).kind).toBe("propose");
     expect(decideAfter(three, set(null)).kind).toBe("answer");
   });
@@ -50,7 +50,7 @@ describe("a document", () => {
 
 describe("a snapshot that began before the log's snapshot was deleted", () => {
   const deletion = {
-    kind: "document",
+    kind: "metadata",
     name: "a",
     key: APP_SNAPSHOT_KEY,
     value: null,

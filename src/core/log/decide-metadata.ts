@@ -1,4 +1,5 @@
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
+import { ALIASES_LOG } from "./limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   appSnapshotOf,
@@ -7,31 +8,30 @@ import {
   encodeAppSnapshot,
   encodeConsumer,
   isInForce,
-} from "./documents.ts";
-import { ALIASES_LOG } from "./limits.ts";
+} from "./metadata.ts";
 import type { Consumer, Lease, Refusal } from "./outcome.ts";
 import { aliasOf } from "./slot.ts";
 import {
   type AppSnapshotCommand,
   type ConsumerCommand,
-  type DocumentCommand,
-  type DocumentEntry,
+  type MetadataCommand,
+  type SetMetadataEntry,
   toSeq,
 } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
-export function decideDocument(command: DocumentCommand, subject: Subject): Decision {
+export function decideMetadata(command: MetadataCommand, subject: Subject): Decision {
   const { key, value, expectedVersion } = command;
   const refusal =
     command.name === ALIASES_LOG ? aliasRefusal(key, subject.view) : sizeRefusal(value?.length ?? 0);
   if (refusal !== null) return refuse(refusal);
-  const document = subject.view.document(subject.incarnation.id, key);
-  const version = document?.version ?? 0;
+  const metadata = subject.view.metadata(subject.incarnation.id, key);
+  const version = metadata?.version ?? 0;
   if (expectedVersion !== null && expectedVersion !== version)
     return refuse({ reason: "version-mismatch", version });
-  if (value === null && document === null) return answer({ kind: "documented", version: 0 });
-  return propose(documentEntry(subject, key, value), (index) => ({
-    kind: "documented",
+  if (value === null && metadata === null) return answer({ kind: "metadata-set", version: 0 });
+  return propose(metadataChange(subject, key, value), (index) => ({
+    kind: "metadata-set",
     version: value === null ? 0 : index,
   }));
 }
@@ -43,9 +43,9 @@ function aliasRefusal(name: string, view: LogView): Refusal | null {
   return slot === null ? null : { reason: "moved", slot };
 }
 
-/** The entry that sets a document. */
-export function documentEntry(subject: Subject, key: string, value: Uint8Array | null): DocumentEntry {
-  return { kind: "document", ...entryBase(subject), key, value };
+/** The Raft entry that sets a metadata entry. */
+export function metadataChange(subject: Subject, key: string, value: Uint8Array | null): SetMetadataEntry {
+  return { kind: "metadata", ...entryBase(subject), key, value };
 }
 
 /**
@@ -64,26 +64,26 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   // A name's new incarnation begins at the old incarnation's tail. A snapshot at that position has the state of the old incarnation.
   const isOfEarlier = before === start && start > 0 && fork === null && restored === null;
   if (before < earliest || isOfEarlier) return refuse({ reason: "trimmed", earliest, tail });
-  const entry = documentEntry(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));
+  const entry = metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));
   return propose(entry, () => ({ kind: "snapshot", before, stored: true }));
 }
 
 /** When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command must not undo that. */
 export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
-  return view.document(id, APP_SNAPSHOT_KEY) === null ? view.documentChangedAt(id, APP_SNAPSHOT_KEY) : 0;
+  return view.metadata(id, APP_SNAPSHOT_KEY) === null ? view.metadataChangedAt(id, APP_SNAPSHOT_KEY) : 0;
 }
 
 export function decideConsumer(command: ConsumerCommand, subject: Subject): Decision {
   const key = consumerKey(command.consumer);
-  const document = subject.view.document(subject.incarnation.id, key);
-  const consumer = document === null ? null : consumerIn(document);
+  const metadata = subject.view.metadata(subject.incarnation.id, key);
+  const consumer = metadata === null ? null : consumerIn(metadata);
   if (changesNothing(command, consumer)) return answer({ kind: "consumer", consumer });
   const refusal = consumerRefusal(command, consumer, subject);
   if (refusal !== null) return refuse(refusal);
   const { earliest } = subject.incarnation.state;
   const position = toSeq(command.position ?? consumer?.position ?? earliest);
   const next = { position, lease: nextLease(command, consumer, subject.now) };
-  return propose(documentEntry(subject, key, encodeConsumer(next)), (index) => ({
+  return propose(metadataChange(subject, key, encodeConsumer(next)), (index) => ({
     kind: "consumer",
     consumer: { ...next, version: index },
   }));
@@ -100,14 +100,14 @@ export function consumerChangedAt(
   now: number,
 ): number {
   const key = consumerKey(name);
-  const document = view.document(id, key);
+  const metadata = view.metadata(id, key);
   // An expected version does not help here: a deleted consumer has version 0, like a consumer that never existed.
-  if (document === null) return view.documentChangedAt(id, key);
+  if (metadata === null) return view.metadataChangedAt(id, key);
   const isRelease = position === null && leaseMs === 0;
   if (expectedVersion !== null || isRelease) return 0;
-  const consumer = consumerIn(document);
+  const consumer = consumerIn(metadata);
   const isOwn = holder !== null && leaseAt(consumer, now)?.holder === holder;
-  return isOwn && (position ?? consumer.position) >= consumer.position ? 0 : document.timestamp;
+  return isOwn && (position ?? consumer.position) >= consumer.position ? 0 : metadata.timestamp;
 }
 
 /** Whether the command asks for nothing, or releases a lease of a consumer that does not exist. */
