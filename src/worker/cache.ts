@@ -16,11 +16,11 @@ import { api } from "./timberline.ts";
 export class TimberlineCache extends WorkerEntrypoint<Env> {
   /** Reads a page that the cache does not have. */
   override async fetch(request: Request): Promise<Response> {
-    const [{ answerMiss }, { openBell }] = await Promise.all([
+    const [{ answerMiss }, { openWatch }] = await Promise.all([
       import("./reading/page-cache.ts"),
       import("./reading/open-socket.ts"),
     ]);
-    return answerMiss(request, this.env, api, openBell);
+    return answerMiss(request, this.env, api, openWatch);
   }
 
   /** Drops the pages with a tag, unless Cloudflare refuses. An entrypoint can purge only its own answers. */

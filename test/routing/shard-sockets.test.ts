@@ -87,8 +87,8 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
   test.each([
     ["tail", records, upgrade],
     ["events", records, { Accept: "text/event-stream" }],
-    ["bell", `${records}&wait=5000`, { Accept: "application/json" }],
-    ["bell", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],
+    ["watch", `${records}&wait=5000`, { Accept: "application/json" }],
+    ["watch", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],
   ])("gets its %s in the log's shard, with an index of that shard: %s", async (kind, path, headers) => {
     const index = Number((await api.read(log)).headers.get("Timberline-Index"));
     const socket = await opened(path, headers);
@@ -100,11 +100,11 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
   });
 });
 
-test("a long poll whose log moves waits for a bell in the new shard, and in no node", async () => {
+test("a long poll whose log moves waits on a watch in the new shard, and in no node", async () => {
   const { nodes } = api;
   const [ask, socket] = [nodes.ask.bind(nodes), nodes.socket.bind(nodes)];
   const splitPoints = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
-  // Until the first bell is open, `main` seems to be the only shard.
+  // Until the first watch is open, `main` seems to be the only shard.
   nodes.ask = async (node, request, options) => {
     const isSplit = nodes.sockets.length > 0;
     const { answer } = await ask(isSplit ? node : { ...node, shard: "main~8" }, request, options);
@@ -112,8 +112,8 @@ test("a long poll whose log moves waits for a bell in the new shard, and in no n
   };
   nodes.socket = async (node, opening) => {
     const response = await socket(node, opening);
-    const bell = nodes.sockets[0]?.socket;
-    if (bell) bell.accept = () => bell.dispatchEvent(new MessageEvent("message", { data: "moved" }));
+    const watch = nodes.sockets[0]?.socket;
+    if (watch) watch.accept = () => watch.dispatchEvent(new MessageEvent("message", { data: "moved" }));
     return response;
   };
   nodes.asked.length = 0;

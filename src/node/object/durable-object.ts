@@ -243,7 +243,7 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
       sockets: this.#sockets?.heldBy(one.tenant) ?? 0,
     }));
     const ofObject = { ...this.#counters.measures, startedAt: this.#startedAt, storageBytes, ...archived };
-    const load = { ...status.load, readers: status.load.readers + (this.#sockets?.bells ?? 0) };
+    const load = { ...status.load, readers: status.load.readers + (this.#sockets?.watches ?? 0) };
     return { ...status, load, measures: { ...counted, tenants, ...ofObject } };
   }
 

@@ -5,8 +5,8 @@ export interface SocketHandler {
   message(socket: WebSocket, message: string | ArrayBuffer): void;
   /** The socket was closed, or is lost. */
   gone(socket: WebSocket): void;
-  /** How many reads wait on a bell. */
-  readonly bells: number;
+  /** How many reads wait on a watch. */
+  readonly watches: number;
   /** How many sockets a tenant has. */
   heldBy(tenant: string): number;
   /** Called after every event at the node. */

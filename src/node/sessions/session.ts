@@ -79,7 +79,7 @@ export class Session implements TailHome {
   readonly tenant: string;
   /** When the session's token expires, ms since the epoch. */
   readonly expiresAt: number;
-  readonly isBell: boolean;
+  readonly isWatch: boolean;
   readonly format: TailFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
@@ -105,7 +105,7 @@ export class Session implements TailHome {
     const { grant, kind, tenant = "" } = fixed;
     this.tenant = tenant;
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
-    this.isBell = kind === "bell";
+    this.isWatch = kind === "watch";
     const mayAppend = allows(grant, "append", grant.prefix);
     this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
     this.#asked = askedFor(node, fixed);

@@ -148,8 +148,8 @@ export class Sockets implements SocketHandler, SessionNode {
     this.#parts.node.replica?.limiter.charge(tenant, ms);
   }
 
-  get bells(): number {
-    return [...this.#sessions.values()].filter(({ isBell }) => isBell).length;
+  get watches(): number {
+    return [...this.#sessions.values()].filter(({ isWatch }) => isWatch).length;
   }
 
   heldBy(tenant: string): number {

@@ -86,8 +86,8 @@ const eventFormat: TailFormat = {
   },
 };
 
-/** A bell rings once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
-const bellFormat: TailFormat = {
+/** A watch fires once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
+const watchFormat: TailFormat = {
   records: () => ({ message: "changed", bytes: 1 }),
   end: (_tail, { kind }) => (kind === "moved" ? kind : null),
 };
@@ -96,7 +96,7 @@ export const formats: Readonly<Record<SocketKind, TailFormat>> = {
   session: messageFormat,
   tail: messageFormat,
   events: eventFormat,
-  bell: bellFormat,
+  watch: watchFormat,
 };
 
 const utf8 = new TextEncoder();

@@ -50,9 +50,9 @@ export const closeCodes = {
 
 /**
  * The purpose of a socket. `session`: appends and tails. `tail`: one tail of a client. `events`: one tail that the Worker
- * turns into server-sent events. `bell`: one tail that only tells the Worker of a change.
+ * turns into server-sent events. `watch`: one tail that only tells the Worker of a change.
  */
-export type SocketKind = "session" | "tail" | "events" | "bell";
+export type SocketKind = "session" | "tail" | "events" | "watch";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
 export interface SocketTerms extends Omit<Carried, "slot"> {
@@ -88,8 +88,8 @@ export interface SessionState extends SocketTerms {
 /** The tail's number, if a socket has only one tail. */
 export const ONLY_TAIL = 0;
 
-/** The tenant that a socket's unread bytes count for. None for a bell: the Worker reads its one word at once. */
-export const readerOf = ({ kind, tenant = "" }: SocketTerms): string => (kind === "bell" ? "" : tenant);
+/** The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once. */
+export const readerOf = ({ kind, tenant = "" }: SocketTerms): string => (kind === "watch" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

@@ -18,7 +18,7 @@ import { HedgedCalls, hedgeMsOf, keepAliveMsOf } from "../../routing/hedging.ts"
 import { offeredProtocols } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { keepAlive } from "./keep-alive.ts";
-import type { Bell } from "./page-reader.ts";
+import type { Watch } from "./page-reader.ts";
 
 /** The longest wait for one node if there are others, ms. */
 const attemptMsMax = 2_000;
@@ -89,23 +89,23 @@ function nullIfLost(error: unknown): null {
 }
 
 /**
- * Opens a bell, in the Worker: a tail that brings no records, and only tells that the log has changed after a page. Its socket
+ * Opens a watch, in the Worker: a tail that brings no records, and only tells that the log has changed after a page. Its socket
  * hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
-export async function openBell(ctx: RequestContext, log: string, after: FoundPage): Promise<Bell | null> {
+export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, expiresAt: null };
-  const opening = { kind: "bell", grant, protocol: null, position: positionAt(log, after, 1) } as const;
+  const opening = { kind: "watch", grant, protocol: null, position: positionAt(log, after, 1) } as const;
   const socket = (await openSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
-  const ringing = new AbortController();
-  socket.addEventListener("message", ({ data }) => data === pongText || ringing.abort(data));
-  const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => ringing.abort("silent"));
-  for (const event of ["close", "error"] as const) socket.addEventListener(event, () => ringing.abort());
+  const firing = new AbortController();
+  socket.addEventListener("message", ({ data }) => data === pongText || firing.abort(data));
+  const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => firing.abort("silent"));
+  for (const event of ["close", "error"] as const) socket.addEventListener(event, () => firing.abort());
   socket.accept();
   const close = (): void => {
     stop();
     socket.close(1000);
   };
-  return { rung: ringing.signal, close };
+  return { fired: firing.signal, close };
 }

@@ -15,7 +15,7 @@ import { ANONYMOUS } from "../auth/anonymous.ts";
 import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
 import { WorkingSet, workingSets } from "../http/payer.ts";
-import { type OpenBell, PageReader } from "./page-reader.ts";
+import { type OpenWatch, PageReader } from "./page-reader.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
 export const FRESH_S = 2;
@@ -88,14 +88,14 @@ export async function answerMiss(
   request: Request,
   env: Env,
   api: Api,
-  openBell: OpenBell,
+  openWatch: OpenWatch,
 ): Promise<Response> {
   try {
     const key: CacheKey = JSON.parse(decodeURIComponent(new URL(request.url).search.slice(1)));
     const c = new Context<AppEnv>(request, { env });
     c.set("tenant", key.tenant);
     if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
-    const { page, index, incarnation } = await readUncached(key, c, api, openBell, TIMEOUT_MS);
+    const { page, index, incarnation } = await readUncached(key, c, api, openWatch, TIMEOUT_MS);
     const isImmutable = (key.incarnation ?? incarnation) === incarnation && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
     const metadata: PageMetadata = { index, incarnation, isImmutable, bytes: body.length };
@@ -118,7 +118,7 @@ export async function readUncached(
   key: CacheKey,
   c: Context<AppEnv>,
   api: Api,
-  openBell: OpenBell,
+  openWatch: OpenWatch,
   timeoutMs: number,
 ): Promise<FoundPage & Pick<PageMetadata, "incarnation">> {
   const { world } = api;
@@ -127,7 +127,7 @@ export async function readUncached(
   const call = callOf(c, world, timeoutMs);
   const shard = await firstShardFor(api, call);
   const options = { ...key, ...newest, timeout_ms: timeoutMs, onlyPublic };
-  const reader = new PageReader(c, { api, call, shard }, log, options, openBell);
+  const reader = new PageReader(c, { api, call, shard }, log, options, openWatch);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const incarnation = `${reader.shard.name} ${page.log} ${page.state.changedAt.incarnation}`;
   return { page, index, incarnation };

@@ -24,23 +24,23 @@ interface ReadOptions extends Consistency {
 export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 
 /** Tells a reader that a log has changed. */
-export interface Bell {
-  /** Aborts when the log changes, or when the bell is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
-  readonly rung: AbortSignal;
+export interface Watch {
+  /** Aborts when the log changes, or when the watch is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
+  readonly fired: AbortSignal;
   close(): void;
 }
 
-/** Opens a bell in the context's shard. Null: there is none now. */
-export type OpenBell = (ctx: RequestContext, log: string, after: FoundPage) => Promise<Bell | null>;
+/** Opens a watch in the context's shard. Null: there is none now. */
+export type OpenWatch = (ctx: RequestContext, log: string, after: FoundPage) => Promise<Watch | null>;
 
 /**
- * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no bell.
+ * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no watch.
  */
 const briefMs = 1_000;
 
 /**
  * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for
- * a bell.
+ * a watch.
  */
 export class PageReader {
   readonly #c: Context<AppEnv>;
@@ -52,11 +52,11 @@ export class PageReader {
   #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
-  readonly #openBell: OpenBell;
+  readonly #openWatch: OpenWatch;
   /** If the last page reached the tail: the empty page that follows it. */
   #end: FoundPage | null = null;
-  /** The bell that is open at `#end`. */
-  #bell: Bell | null = null;
+  /** The watch that is open at `#end`. */
+  #watch: Watch | null = null;
 
   /** Each page has a call of its own, so the deadline of `at` does not count. */
   constructor(
@@ -64,9 +64,9 @@ export class PageReader {
     ctx: RequestContext,
     log: string,
     options: ReadOptions,
-    openBell: OpenBell,
+    openWatch: OpenWatch,
   ) {
-    this.#openBell = openBell;
+    this.#openWatch = openWatch;
     this.#c = c;
     this.#ctx = ctx;
     this.#log = log;
@@ -105,10 +105,10 @@ export class PageReader {
     return { ...call, preferred: this.#node };
   }
 
-  /** Gives up the bell. */
+  /** Closes the watch. */
   close(): void {
-    this.#bell?.close();
-    this.#bell = null;
+    this.#watch?.close();
+    this.#watch = null;
   }
 
   async #read(from: PageStart, waitMs: number, known: FoundPage | null): Promise<FoundPage> {
@@ -133,26 +133,26 @@ export class PageReader {
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
     const isChanged = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
-    if (this.#bell === null) {
+    if (this.#watch === null) {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
       if (isChanged(soon)) return soon;
       const ctx = { ...this.#context({ ...call, deadline: endsAt }), shard: this.#shard };
-      this.#bell = await this.#openBell(ctx, this.#log, empty);
+      this.#watch = await this.#openWatch(ctx, this.#log, empty);
     }
-    const rung = this.#bell?.rung;
-    if (rung?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), rung);
-    if (rung?.aborted === false) return empty;
+    const fired = this.#watch?.fired;
+    if (fired?.aborted === false) await world.sleep(Math.max(0, endsAt - world.now()), fired);
+    if (fired?.aborted === false) return empty;
     this.close();
-    if (rung?.reason === "moved" || rung?.reason === "silent") {
-      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new bell.
+    if (fired?.reason === "moved" || fired?.reason === "silent") {
+      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new watch.
       const { name } = this.#shard;
       const there = await inNode(0);
       if (isChanged(there)) return there;
-      if (this.#shard.name !== name || rung.reason === "silent")
+      if (this.#shard.name !== name || fired.reason === "silent")
         return this.#wait(call, there, endsAt - world.now());
     }
-    // The node that answers may hear of the change later than the node that rang the bell.
+    // The node that answers may hear of the change later than the node that fired the watch.
     return inNode(endsAt - world.now());
   }
 

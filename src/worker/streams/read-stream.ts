@@ -12,7 +12,7 @@ import type { AppEnv } from "../http/app-env.ts";
 import { paidBody } from "../http/payer.ts";
 import { accessTokenQuery } from "../http/request-parts.ts";
 import { CachedReader } from "../reading/cached-reader.ts";
-import { openBell } from "../reading/open-socket.ts";
+import { openWatch } from "../reading/open-socket.ts";
 import { cacheOf, isFinal } from "../reading/page-cache.ts";
 import { header } from "../reading/page-header-docs.ts";
 import { PageReader } from "../reading/page-reader.ts";
@@ -98,8 +98,8 @@ export const readStream = route({
     const start = given ?? beginning;
     const { world } = api;
     const request = { start, cursor, world, expiresAt };
-    const direct = async () => new PageReader(c, await context(), params.path, pages, openBell);
-    const cached = () => new CachedReader(c, api, params.path, pages, openBell);
+    const direct = async () => new PageReader(c, await context(), params.path, pages, openWatch);
+    const cached = () => new CachedReader(c, api, params.path, pages, openWatch);
     const isAnonymous = c.get("refusal") !== undefined;
     // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
     const isCached = isAnonymous || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);

@@ -170,7 +170,7 @@ test("a tail that moves before its snapshot is sent finds the snapshot in the ne
 
 describe("a socket that slept through a split", () => {
   /** The socket of a tail of `high`, at a node that has lost its memory. */
-  async function woken(kind: "session" | "tail" | "events" | "bell"): Promise<Station> {
+  async function woken(kind: "session" | "tail" | "events" | "watch"): Promise<Station> {
     const before = new Station(fleet, "main/3");
     await before.request(tail(high));
     split();
@@ -189,7 +189,7 @@ describe("a socket that slept through a split", () => {
   test.each([
     ["tail", ['{"kind":"moved","tail":0,"next":0}']],
     ["events", []],
-    ["bell", ["moved"]],
+    ["watch", ["moved"]],
   ] as const)("of the kind %s is closed with 1012", async (kind, last) => {
     const socket = await woken(kind);
     const sent: unknown[] = [];

@@ -125,11 +125,11 @@ describe.each([
     );
   }
 
-  test("reads once, waits for one bell, and closes it", async () => {
+  test("reads once, waits on one watch, and closes it", async () => {
     const api = await withStream();
     expect(await waitsOf(api)).toEqual([0]);
     expect(api.nodes.sockets).toMatchObject([
-      { opening: { kind: "bell", position: { next: 1 } }, socket: { closed: 1000 } },
+      { opening: { kind: "watch", position: { next: 1 } }, socket: { closed: 1000 } },
     ]);
   });
 
@@ -139,7 +139,7 @@ describe.each([
     expect(await waitsOf(api)).toEqual([0, 1_000]);
   });
 
-  test("waits in a node if none takes a bell", async () => {
+  test("waits in a node if none takes a watch", async () => {
     const api = await withStream();
     api.nodes.refuseSockets();
     expect((await waitsOf(api)).reduce((sum, ms) => sum + ms)).toBe(lastsMs);

@@ -21,7 +21,7 @@ export class Streams extends Harness {
     this.nodes.socket = async (address, opening) => {
       const response = await open(address, opening);
       const socket = this.nodes.sockets.at(-1)?.socket;
-      // A bell rings at once if others have something to do. They do it when the node is asked.
+      // A watch fires at once if others have something to do. They do it when the node is asked.
       if (socket !== undefined && this.meanwhile.length > 0) socket.accept = () => socket.say("changed");
       return response;
     };

@@ -18,7 +18,7 @@ import { negotiate, prefersEvents } from "../../http/accept.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import { CachedReader } from "../../reading/cached-reader.ts";
-import { openBell } from "../../reading/open-socket.ts";
+import { openWatch } from "../../reading/open-socket.ts";
 import { cacheOf } from "../../reading/page-cache.ts";
 import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
 import { PageReader } from "../../reading/page-reader.ts";
@@ -113,13 +113,13 @@ export const readRecords = route({
     const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
     if (consistency === "cached" && format !== "socket") {
-      const reader = new CachedReader(c, api, log, range, openBell);
+      const reader = new CachedReader(c, api, log, range, openWatch);
       if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
       return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
     }
     const ctx = await context();
     const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
-    const reader = new PageReader(c, ctx, log, options, openBell);
+    const reader = new PageReader(c, ctx, log, options, openWatch);
     if (format === "socket" || format === "events") {
       const followed = { c, ctx, log, reader, query, expiresAt };
       return format === "socket" ? followBySocket(followed) : followByEvents(followed);
@@ -131,7 +131,7 @@ export const readRecords = route({
     if (format === "raw" || limit <= PAGE_RECORDS_MAX) return onePage(c, wanted, { page, index });
     // All records of the long page are committed, so no replica needs to ask the leader again.
     const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
-    const later = new PageReader(c, ctx, log, rest, openBell);
+    const later = new PageReader(c, ctx, log, rest, openWatch);
     return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
   },
 });
