@@ -148,7 +148,7 @@ export interface ClusterMember {
   /** At this size of its database, the cluster takes no more records and logs. */
   readonly storageLimitBytes?: number | undefined;
   /** About how many of its bytes are trimmed or deleted, and will be removed soon. */
-  readonly storageDeadBytes?: number | undefined;
+  readonly storageObsoleteBytes?: number | undefined;
   /** Whether the platform has no more room for it, even below its limit. */
   readonly storageExhausted?: boolean | undefined;
   /** Why it is `damaged`. */

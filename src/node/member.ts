@@ -45,7 +45,7 @@ import { Scrubber } from "./tasks/scrubber.ts";
 import { StorageLimit } from "./tasks/storage-limit.ts";
 import { Sweeper } from "./tasks/sweeper.ts";
 
-/** The pause between two removals of dead rows if nothing else happens, as a share of the heartbeat interval. */
+/** The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat interval. */
 const removalPause = 1 / 50;
 
 /** How many tenants a node reports. Each one adds series to the metrics. */
@@ -95,7 +95,7 @@ export class Member {
   #wrote: "before" | "behind" | "removed" | null = null;
   /** Writes that are not durable yet. */
   #syncs = 0;
-  /** Whether a timer waits for the next removal of dead rows. */
+  /** Whether a timer waits for the next removal of obsolete rows. */
   #isRemoving = false;
   /** Whether only the node's own work kept its shard awake in the last cycle. */
   #isKeptAwake = false;
@@ -191,7 +191,7 @@ export class Member {
       tenants: this.#parts.limiter
         .busiest(tenantsMax)
         .map((one) => ({ ...one, ...this.#load.of(one.tenant) })),
-      storageDeadBytes: this.#storage.deadBytes(state.commitIndex),
+      storageObsoleteBytes: this.#storage.obsoleteBytes(state.commitIndex),
       storageLimitBytes: this.#storageLimit.highWaterMark,
       storageIsFull: this.#storageLimit.isFull,
       storageIsExhausted: this.#storageLimit.isExhausted,
@@ -438,7 +438,7 @@ export class Member {
   #compact(staysAsleep: boolean): void {
     if (!staysAsleep) this.#compaction.advance();
     this.#take(null);
-    if (!this.#compaction.removeDead()) return;
+    if (!this.#compaction.collectGarbage()) return;
     this.#storageLimit.gauge.removed();
     this.#logs.forget();
     // A cycle that only removes rows does not wait for the disk. So a pause comes before the next removal.

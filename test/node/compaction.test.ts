@@ -21,7 +21,7 @@ import {
 } from "./storage/fixture.ts";
 import { memoryStorage } from "./storage/node-database.ts";
 
-const options = { ...leaderOptions, tailEntries: 3, deadRowsMax: 2 };
+const options = { ...leaderOptions, tailEntries: 3, obsoleteRowsMax: 2 };
 
 const ask = (kind: "create" | "delete"): Request => ({
   kind: "command",
@@ -36,13 +36,13 @@ function started(id: number, size: number): { host: FakeHost; node: Node } {
 }
 
 describe("a node compacts its log", () => {
-  it("to a bounded tail, and removes a bounded number of dead rows with each input", () => {
+  it("to a bounded tail, and removes a bounded number of obsolete rows with each input", () => {
     const { host, node } = started(1, 1);
     const rows = (): number => host.storage.rows(toIndex(1), everything, 1_000_000, 1_000).length;
     const input = (run: () => void): void => {
       const before = rows();
       run();
-      expect(before - rows()).toBeLessThanOrEqual(options.deadRowsMax);
+      expect(before - rows()).toBeLessThanOrEqual(options.obsoleteRowsMax);
     };
     const run = (request: Request): void => {
       input(() => node.request(request, 5_000, true, () => {}));
@@ -88,13 +88,13 @@ it.each([
   for (const request of [ask("create"), large, large, large]) leader.run(request);
   const before = leader.host.storage.size();
   leader.run({ kind: "command", command });
-  expect(leader.node.measures?.storageDeadBytes).toBeGreaterThan(149_000);
+  expect(leader.node.measures?.storageObsoleteBytes).toBeGreaterThan(149_000);
   for (let rung = 0; rung < 3; rung += 1) {
     leader.ring(10_000);
     leader.host.flush();
   }
   expect(before - leader.host.storage.size()).toBeGreaterThan(140_000);
-  expect(leader.node.measures?.storageDeadBytes).toBe(0);
+  expect(leader.node.measures?.storageObsoleteBytes).toBe(0);
 });
 
 it("one committed entry stays, though it is larger than the tail may be", () => {
@@ -159,7 +159,7 @@ describe("a reader is never shown half of a snapshot", () => {
     run(sender, [createCommand("z"), appendTo("z"), appendTo("z"), { kind: "fence", name: "f", token: "x" }]);
     const metadata = { index: toIndex(8), term: 1, readableIndex: toIndex(8) };
     sender.write(persist({ snapshot: { metadata, rows: [] } }));
-    sender.removeDead(100);
+    sender.collectGarbage(100);
     const rows = sender.rows(toIndex(1), toIndex(8), 9_999, 99);
     // The row that made the fork is replaced by the one that fenced it.
     expect(rows.map(({ index }) => index)).toEqual([2, 4, 5, 6, 7, 8]);

@@ -11,8 +11,8 @@ import { options } from "./leader.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
-/** A node that lags behind soon gets a snapshot, and dead rows are removed bit by bit. */
-const compacting = { ...options, requestsMax: 1_000, readersMax: 1_000, tailEntries: 3, deadRowsMax: 5 };
+/** A node that lags behind soon gets a snapshot, and obsolete rows are removed bit by bit. */
+const compacting = { ...options, requestsMax: 1_000, readersMax: 1_000, tailEntries: 3, obsoleteRowsMax: 5 };
 const tailOptions = {
   pageRecords: 3,
   pageBytes: 100,

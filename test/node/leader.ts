@@ -26,7 +26,7 @@ const plainOptions: NodeOptions = {
   tenantQuota: 0.25,
   tailEntries: 1_000,
   tailBytes: 1_000_000,
-  deadRowsMax: 100,
+  obsoleteRowsMax: 100,
   storageBytesMax: 1_000_000_000,
   leaderRegions: [],
   followWriters: true,

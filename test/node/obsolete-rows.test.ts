@@ -8,8 +8,8 @@ import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
-const { tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax } = optionsFrom({});
-const options = { ...leaderOptions, tailEntries, tailBytes, uncommittedBytesMax, deadRowsMax };
+const { tailEntries, tailBytes, uncommittedBytesMax, obsoleteRowsMax } = optionsFrom({});
+const options = { ...leaderOptions, tailEntries, tailBytes, uncommittedBytesMax, obsoleteRowsMax };
 
 /** A node with the tail of a deployed one, and a log of 1,000 records. */
 class Restarting extends Leader {

@@ -6,7 +6,7 @@ import { append, create, Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
-it("a leader removes dead rows in steps, and pauses between them", () => {
+it("a leader removes obsolete rows in steps, and pauses between them", () => {
   const leader = new Leader([1, 2, 3]);
   const rows = (): number => leader.host.storage.rows(toIndex(1), toIndex(1_000_000), 1e9, 1e6).length;
   const commit = (): void => {
@@ -16,7 +16,7 @@ it("a leader removes dead rows in steps, and pauses between them", () => {
   };
   leader.ask(create);
   commit();
-  for (let count = 0; count < 10 * options.deadRowsMax; count += 1) {
+  for (let count = 0; count < 10 * options.obsoleteRowsMax; count += 1) {
     leader.ask(append());
     commit();
   }
@@ -28,7 +28,7 @@ it("a leader removes dead rows in steps, and pauses between them", () => {
     const before = rows();
     // No time passes. At most two writes were under way, and what waited for them removes rows too.
     leader.host.flush();
-    expect(before - rows()).toBeLessThanOrEqual(2 * options.deadRowsMax);
+    expect(before - rows()).toBeLessThanOrEqual(2 * options.obsoleteRowsMax);
   }
   expect(rows()).toBeLessThan(10);
 });

@@ -32,7 +32,7 @@ beforeEach(async () => {
 });
 
 /**
- * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next look for dead rows would end
+ * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next look for obsolete rows would end
  * that state, so from here on no node looks.
  */
 async function leadWithHalf(): Promise<void> {

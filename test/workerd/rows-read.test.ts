@@ -126,7 +126,7 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
         });
         expect.soft(rows, `${what}, evicted: ${isEvicted}`).toBeLessThanOrEqual(max);
       };
-      expectRows("status", 40, () => expect(cluster.node.measures?.storageDeadBytes).toBe(0));
+      expectRows("status", 40, () => expect(cluster.node.measures?.storageObsoleteBytes).toBe(0));
       expectRows("append", 170, () =>
         expect(cluster.ask(append)).toMatchObject({ outcome: { kind: "appended" } }),
       );

@@ -111,7 +111,7 @@ export interface InstallSnapshot extends Question {
   /** Where this chunk ends, and the term of that entry. The entry itself may be left out. */
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Rows that were dead as of this index may be left out. At or after `lastIndex`. */
+  /** Rows that were obsolete as of this index may be left out. At or after `lastIndex`. */
   readonly snapshotIndex: Index;
   readonly entries: readonly Entry[];
   /** See `chunkChecksum`. */

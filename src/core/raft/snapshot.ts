@@ -63,7 +63,7 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
-  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was dead at a later snapshot index.
+  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was obsolete at a later snapshot index.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const chunk = {
     type: "InstallSnapshot",

@@ -41,7 +41,7 @@ export interface HardState {
 }
 
 /**
- * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Their dead rows are
+ * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Their obsolete rows are
  * removed. The rows that remain are the snapshot.
  */
 export interface SnapshotMetadata {
@@ -50,7 +50,7 @@ export interface SnapshotMetadata {
   /** The term of that entry. */
   readonly term: Term;
   /**
-   * The end of the sender's snapshot, which may have arrived only in part. Rows that were dead at the sender are missing
+   * The end of the sender's snapshot, which may have arrived only in part. Rows that were obsolete at the sender are missing
    * here. So nothing may be read before this index is committed.
    */
   readonly readableIndex: Index;

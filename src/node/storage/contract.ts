@@ -17,7 +17,7 @@ import type {
  * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
  *
  * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
- * and `deadBytes` don't, because they only say where to look, and `keys`, which only counts.
+ * and `obsoleteBytes` don't, because they only say where to look, and `keys`, which only counts.
  */
 export interface Storage extends LogReader {
   /**
@@ -43,10 +43,10 @@ export interface Storage extends LogReader {
   /** Writes the hard state, the sleep state, the truncation, the snapshot and the entries, in that order. */
   write(persist: Write): void;
   /**
-   * Removes dead rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be more. Reads as of the
+   * Removes obsolete rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be more. Reads as of the
    * snapshot index or later give the same results as before.
    */
-  removeDead(rowsMax: number): boolean;
+  collectGarbage(rowsMax: number): boolean;
   /**
    * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. Returns the index
    * up to which they are checked.
@@ -60,7 +60,7 @@ export interface Storage extends LogReader {
    */
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
-  deadBytes(upTo: Index): number;
+  obsoleteBytes(upTo: Index): number;
   /** The state of all logs as of the entry `upTo`, which need not be committed. */
   view(upTo: Index): LogView;
   /** The entries with the batches of one log, in order. Batches that are in segments are left out. */

@@ -92,7 +92,7 @@ interface RowTraits {
   readonly effect: "begins" | "goes on" | "ends" | null;
   /** Whether it may change what readers of the log see. */
   readonly touches: boolean;
-  /** Whether records may be dead once it is committed. */
+  /** Whether records may be obsolete once it is committed. */
   readonly frees: boolean;
 }
 
@@ -123,5 +123,5 @@ export function kindIn(isOne: (traits: RowTraits) => boolean): string {
   return `kind IN (${kinds.map(([kind]) => `'${kind}'`).join(", ")})`;
 }
 
-/** A condition for the rows after which records of their own log may be dead. */
+/** A condition for the rows after which records of their own log may be obsolete. */
 export const isFreeing = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;

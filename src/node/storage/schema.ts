@@ -5,7 +5,7 @@ import { firstValue, type Sql } from "./database.ts";
  * The node's own state.
  *
  * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
- * - Rows up to `judged_index` were judged, and the rows that they made dead are removed.
+ * - Rows up to `judged_index` were judged, and the rows that they made obsolete are removed.
  * - `is_removed` is 1 once the node knows that it was removed.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
  * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad checksum anywhere.
@@ -43,7 +43,7 @@ const node = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a metadata entry changes.
  * - `until` is set for a segment of the archive: the record up to which it reaches.
- * - `frees` is 1 if a row calls for compaction, else null: records may be dead after it, or `obsolete` has reached its threshold.
+ * - `frees` is 1 if a row calls for compaction, else null: records may be obsolete after it, or `obsolete` has reached its threshold.
  * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last row that frees.
  *   It is in the rows, so it outlasts a restart without a write of its own. Plain appends don't have it.
  * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps them apart,

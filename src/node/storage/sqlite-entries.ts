@@ -84,14 +84,14 @@ function needsSweeps({ ttlSeconds, expiresAt, retention: { ageMs, bytes, records
   return [ttlSeconds, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
 
-/** Whether a new row may make records dead. Creating a log may too, if its name was used before: that ends an expired incarnation. */
+/** Whether a new row may make records obsolete. Creating a log may too, if its name was used before: that ends an expired incarnation. */
 function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
   const traits = traitsOf(kind);
   if (traits.effect !== "begins") return traits.frees;
   return firstValue(sql, "SELECT 1 FROM entries WHERE name = ? LIMIT 1", name) !== null;
 }
 
-/** The last index of the Raft log. A snapshot leaves out dead rows, so the snapshot's index may be beyond the last row. */
+/** The last index of the Raft log. A snapshot leaves out obsolete rows, so the snapshot's index may be beyond the last row. */
 export function readLastIndex(sql: Sql): number {
   const query = `SELECT max(coalesce((SELECT max(idx) FROM entries), 0),
                             coalesce((SELECT snapshot_index FROM node), 0)) AS last`;

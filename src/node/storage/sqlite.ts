@@ -7,11 +7,11 @@ import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { type Boot, type RowOwner, type Storage, StorageError, type Write } from "./contract.ts";
 import { type Database, firstRow } from "./database.ts";
-import { removeDeadRows } from "./dead.ts";
+import { removeObsoleteRows } from "./garbage.ts";
 import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { CompactedRows, readDeadBytes } from "./sqlite-dead.ts";
 import { insertEntry, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
+import { CompactedRows, readObsoleteBytes } from "./sqlite-garbage.ts";
 import { readHeader } from "./sqlite-header.ts";
 import {
   insertNode,
@@ -136,7 +136,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
     throw new StorageError("damaged", "the steps of splits are not as they were written");
   }
 
-  removeDead(rowsMax: number): boolean {
+  collectGarbage(rowsMax: number): boolean {
     return this.#asOne(() => {
       const {
         snapshot_index: index,
@@ -144,7 +144,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
         judged_index: before,
       } = readNode(this.sql);
       const rows = new CompactedRows(this.sql, index);
-      const judged = removeDeadRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      const judged = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
       if (judged > before) updateNode(this.sql, { judged_index: judged });
       return judged === index;
     });
@@ -190,8 +190,8 @@ export class SqliteStorage extends SqliteReads implements Storage {
     return readEntries(this.sql, newest, upTo)[0] ?? null;
   }
 
-  deadBytes(upTo: Index): number {
-    return readDeadBytes(this.sql, this.view(upTo), readNode(this.sql).judged_index, upTo);
+  obsoleteBytes(upTo: Index): number {
+    return readObsoleteBytes(this.sql, this.view(upTo), readNode(this.sql).judged_index, upTo);
   }
 }
 

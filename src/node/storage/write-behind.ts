@@ -42,11 +42,11 @@ export class WriteBehind implements Storage {
   readonly markDamaged: Storage["markDamaged"] = (...args) => this.#current.markDamaged(...args);
   readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
-  readonly removeDead: Storage["removeDead"] = (...args) => this.#current.removeDead(...args);
+  readonly collectGarbage: Storage["collectGarbage"] = (...args) => this.#current.collectGarbage(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);
   readonly ownerOf: Storage["ownerOf"] = (...args) => this.#current.ownerOf(...args);
   readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
-  readonly deadBytes: Storage["deadBytes"] = (...args) => this.#current.deadBytes(...args);
+  readonly obsoleteBytes: Storage["obsoleteBytes"] = (...args) => this.#current.obsoleteBytes(...args);
   readonly view: Storage["view"] = (...args) => this.#current.view(...args);
   readonly batchEntries: Storage["batchEntries"] = (...args) => this.#current.batchEntries(...args);
   readonly hasSegments: Storage["hasSegments"] = () => this.#current.hasSegments();

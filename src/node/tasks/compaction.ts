@@ -10,7 +10,7 @@ import type { Storage } from "../storage/contract.ts";
 const lookEveryMs = 10_000;
 
 /**
- * Compacts a node's log, independently of other nodes, and removes some dead rows in each cycle. It keeps a bounded tail of
+ * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded tail of
  * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and metadata.
  */
 export class Compaction {
@@ -19,9 +19,9 @@ export class Compaction {
   readonly #splits: Splits;
   readonly #options: NodeOptions;
   readonly #tail: Tail;
-  /** The index up to which no dead rows are left. */
+  /** The index up to which no obsolete rows are left. */
   #cleanTo = toIndex(0);
-  /** The last entry that made rows dead, as of the last check. */
+  /** The last entry that made rows obsolete, as of the last check. */
   #freeing = toIndex(0);
   #lookAt = 0;
 
@@ -39,7 +39,7 @@ export class Compaction {
   }
 
   /**
-   * Checks for dead rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
+   * Checks for obsolete rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
    * is almost full, so no tail is kept for slow followers.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
@@ -47,7 +47,7 @@ export class Compaction {
     const isDue = now >= this.#lookAt || atOnce || isShort;
     if (sleepState !== null || !isDue) return;
     this.#lookAt = now + lookEveryMs;
-    // After half of a snapshot, dead rows stay until the snapshot index reaches `readableIndex`.
+    // After half of a snapshot, obsolete rows stay until the snapshot index reaches `readableIndex`.
     const freeing = Math.max(
       snapshot.readableIndex,
       this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
@@ -55,7 +55,7 @@ export class Compaction {
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
-  /** Whether the last entry of the log made rows dead. They can be removed only after another entry is appended. */
+  /** Whether the last entry of the log made rows obsolete. They can be removed only after another entry is appended. */
   get lacksEntry(): boolean {
     return this.#freeing === this.#raft.state.lastIndex;
   }
@@ -70,7 +70,7 @@ export class Compaction {
   }
 
   /**
-   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows dead. Also, a tail
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows obsolete. Also, a tail
    * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
    * however large, because a restarted node learns from it what is committed. Until a split is released, its new
    * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
@@ -91,16 +91,16 @@ export class Compaction {
     return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
   }
 
-  /** Removes some dead rows. False: there were none. */
-  removeDead(): boolean {
+  /** Removes some obsolete rows. False: there were none. */
+  collectGarbage(): boolean {
     if (this.isClean) return false;
     const { index } = this.#raft.state.snapshot;
-    if (this.#storage.removeDead(this.#options.deadRowsMax)) this.#cleanTo = index;
+    if (this.#storage.collectGarbage(this.#options.obsoleteRowsMax)) this.#cleanTo = index;
     return true;
   }
 
   /**
-   * Whether no dead rows are left up to the snapshot index. A node with an incomplete snapshot can't tell which rows are dead: the
+   * Whether no obsolete rows are left up to the snapshot index. A node with an incomplete snapshot can't tell which rows are obsolete: the
    * missing rows may keep other rows alive, as a fork keeps the rows of its source.
    */
   get isClean(): boolean {

@@ -56,8 +56,8 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly tailEntries: number;
   /** The same bound in bytes. */
   readonly tailBytes: number;
-  /** The most dead rows that one cycle checks or removes. */
-  readonly deadRowsMax: number;
+  /** The most obsolete rows that one cycle checks or removes. */
+  readonly obsoleteRowsMax: number;
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly archive: ArchiveOptions;
@@ -105,7 +105,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     uncommittedBytesMax: 16_777_216,
     tailEntries: 10_000,
     tailBytes: 67_108_864,
-    deadRowsMax: 250,
+    obsoleteRowsMax: 250,
     storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
     requestsMax: 4_096,
     readersMax: 2_048,

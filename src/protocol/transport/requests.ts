@@ -462,7 +462,7 @@ export interface Logs {
   readonly next: string | null;
 }
 
-/** The rows that are not dead, and maybe some rows that later rows replace. */
+/** The rows that are not obsolete, and maybe some rows that later rows replace. */
 export interface Rows {
   readonly kind: "rows";
   readonly entries: readonly Entry[];

@@ -132,7 +132,7 @@ export interface MemberMeasures {
   readonly lostCalls: Counts;
   readonly snapshotChunks: number;
   readonly brokenInvariants: number;
-  readonly storageDeadBytes: number;
+  readonly storageObsoleteBytes: number;
   readonly storageLimitBytes: number;
   /** As the leader, it refuses records and logs, because a member has no room for them. */
   readonly storageIsFull: boolean;

@@ -43,7 +43,7 @@ export function damageRow({ sql, kv }: DurableObjectStorage, { seed, log }: Dama
   return `the column ${column} of row ${idx} (${row.kind})`;
 }
 
-/** Whether the wrong value is still there. The node may have removed the row as dead without reading it. */
+/** Whether the wrong value is still there. The node may have removed the row as obsolete without reading it. */
 export function hasDamagedRow({ sql, kv }: DurableObjectStorage): boolean {
   const wrong = kv.get<Wrong>(KEY);
   if (wrong === undefined) return false;

@@ -4,7 +4,7 @@ import { useDatabases } from "./databases.ts";
 /** The rows of the databases of a shard's nodes, read beside the running process. */
 export function readReplicas(directory: string, shard = "0"): readonly Replica[] {
   return useDatabases(directory, shard, (database, node) => {
-    // The nodes of a new shard pull from different replicas, which may have removed different dead rows.
+    // The nodes of a new shard pull from different replicas, which may have removed different obsolete rows.
     const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
     const row = database.prepare(`SELECT max(judged_index, ${pulled}) AS judged FROM node`).get();
     const { judged } = row as { readonly judged: number };

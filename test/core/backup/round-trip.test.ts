@@ -231,7 +231,7 @@ it("a restored cluster is what was backed up, whatever happened meanwhile", asyn
           for (const it of names) restored.take(it, 9_000);
         };
         take(copy, steps, { between: archiveAll });
-        // What is dead may be gone at one of them, and still there at the other.
+        // What is obsolete may be gone at one of them, and still there at the other.
         compact(storage);
         compact(copy);
         expectSame(original, restored);

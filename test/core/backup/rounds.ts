@@ -79,7 +79,7 @@ export function take(
   }
 }
 
-/** Removes the rows that are dead now. */
+/** Removes the rows that are obsolete now. */
 export function compact(storage: Storage): void {
   const index = lastIndex(storage);
   const before = storage.load()?.snapshot.index ?? 0;
@@ -87,5 +87,5 @@ export function compact(storage: Storage): void {
     storage.write(
       persist({ snapshot: { metadata: { index, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
     );
-  while (!storage.removeDead(100));
+  while (!storage.collectGarbage(100));
 }

@@ -58,7 +58,7 @@ describe("an append that may create its log", () => {
     for (const command of [first({ producer }), fence, { kind: "trim", name: "a", before: 1 } as const]) {
       run(storage, [command]);
       play(storage, { kind: "compact", tail: 0 });
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(decide(first({ producer }), storage.view(everything), 2_000)).toMatchObject({
         outcome: { start: 0, duplicate: true },
       });

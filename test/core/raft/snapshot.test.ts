@@ -359,7 +359,7 @@ describe("a new leader completes a snapshot that the old one began", () => {
     expect(cluster.sent.some(({ type, from }) => type === "InstallSnapshot" && from === 3)).toBe(false);
   });
 
-  test("and the follower, once it leads, says that its own snapshot lacks what was dead at the old snapshot index", () => {
+  test("and the follower, once it leads, says that its own snapshot lacks what was obsolete at the old snapshot index", () => {
     const { cluster, peer } = taken(1);
     cluster.run();
     cluster.heartbeat();

@@ -89,7 +89,7 @@ const nodeCommands: Readonly<Record<string, Command>> = {
     const context = node.read();
     stage.said = typeof context === "string" ? tellRefusal(context) : [`read ${context} begins`];
   }),
-  compact: atNode("any", (node, _, [to, ...dead]) => node.compact(number(to), ...dead.map(number))),
+  compact: atNode("any", (node, _, [to, ...obsolete]) => node.compact(number(to), ...obsolete.map(number))),
   transfer: atNode(1, (node, stage, [to]) => {
     stage.said = [node.transfer(number(to))];
   }),

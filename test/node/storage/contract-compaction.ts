@@ -21,7 +21,7 @@ import {
   type WithStorage,
 } from "./fixture.ts";
 
-/** The removal of dead rows. */
+/** Garbage collection: the removal of obsolete rows. */
 export function compactionContract(withStorage: WithStorage): void {
   const create = createCommand("a");
   const remove = { kind: "delete", name: "a" } as const;
@@ -43,7 +43,7 @@ export function compactionContract(withStorage: WithStorage): void {
       const [first, second, third] = configurations as [Entry, Entry, Entry];
       begun(storage).write(persist({ append: [noop(1), first, second, noop(4), third, noop(6)] }));
       compactTo(storage, 4);
-      expect(storage.removeDead(100)).toBe(true);
+      expect(storage.collectGarbage(100)).toBe(true);
       expect(indexes(storage)).toEqual([3, 5, 6]);
       expect([4, 9].map((upTo) => storage.configuration(toIndex(upTo))?.index)).toEqual([3, 5]);
       expect([3, 4, 5].map((index) => storage.term(toIndex(index)))).toEqual([1, null, 1]);
@@ -53,7 +53,7 @@ export function compactionContract(withStorage: WithStorage): void {
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a", { count: 3 }), appendTo("a"), remove, appendTo("a")]);
       compactTo(storage, 4);
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(indexes(storage)).toEqual([4]);
       expect(storage.view(everything).incarnation("a")).toMatchObject({
         id: 1,
@@ -74,7 +74,7 @@ export function compactionContract(withStorage: WithStorage): void {
       const incarnation = [create, appendTo("a"), remove];
       run(begun(storage), [...incarnation, ...incarnation, create, appendTo("a", { count: 2, fill: 7 })]);
       compactTo(storage, 8);
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(indexes(storage)).toEqual([7, 8]);
       const range = { recordsMax: 9, bytesMax: 999, upTo: everything };
       const batches = storage
@@ -88,10 +88,10 @@ export function compactionContract(withStorage: WithStorage): void {
     withStorage((storage) => {
       run(begun(storage), [create, appendTo("a"), remove, createCommand("b")]);
       compactTo(storage, 2);
-      expect(storage.removeDead(100)).toBe(true);
+      expect(storage.collectGarbage(100)).toBe(true);
       expect(indexes(storage)).toEqual([1, 2, 3, 4]);
       compactTo(storage, 3);
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(indexes(storage)).toEqual([3, 4]);
     }));
 
@@ -101,12 +101,12 @@ export function compactionContract(withStorage: WithStorage): void {
       run(begun(storage), [...incarnation, ...incarnation, create]);
       compactTo(storage, 11);
       const counts = [indexes(storage).length];
-      for (let runs = 0; !storage.removeDead(rowsMax) && runs < 100; runs++)
+      for (let runs = 0; !storage.collectGarbage(rowsMax) && runs < 100; runs++)
         counts.push(indexes(storage).length);
       expect(indexes(storage)).toEqual([11]);
       const steps = counts.slice(1).map((count, i) => (counts[i] ?? 0) - count);
       expect(Math.max(...steps)).toBeLessThanOrEqual(rowsMax);
-      expect(storage.removeDead(rowsMax)).toBe(true);
+      expect(storage.collectGarbage(rowsMax)).toBe(true);
     }),
   );
 
@@ -121,10 +121,10 @@ export function compactionContract(withStorage: WithStorage): void {
         const fence: Command = { kind: "fence", name: "a", token: "x" };
         run(begun(storage), [timed(create), ...six, fence, appendTo("a")]);
         compactTo(storage, 9);
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         run(storage, [create], { now: 100_000 });
         compactTo(storage, 10);
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([10]);
       }),
   );
@@ -134,10 +134,10 @@ export function compactionContract(withStorage: WithStorage): void {
       run(begun(storage), [createCommand("b"), appendTo("b"), appendTo("b"), timed(forkOf("b", "a"))]);
       run(storage, [appendTo("a"), appendTo("a"), appendTo("a"), { kind: "delete", name: "b" }]);
       compactTo(storage, 8);
-      removeAllDead(storage, rowsMax);
+      collectAllGarbage(storage, rowsMax);
       run(storage, [create], { now: 100_000 });
       compactTo(storage, 9);
-      removeAllDead(storage, rowsMax);
+      collectAllGarbage(storage, rowsMax);
       expect(indexes(storage)).toEqual([8, 9]);
     }),
   );
@@ -149,7 +149,7 @@ export function compactionContract(withStorage: WithStorage): void {
       storage.write(persist({ truncateFrom: toIndex(4) }));
       const metadata = { index: toIndex(5), term: 1, readableIndex: toIndex(5) };
       storage.write(persist({ snapshot: { metadata, rows: [fenced] } }));
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(indexes(storage)).toEqual([5]);
     }));
 
@@ -164,12 +164,12 @@ export function compactionContract(withStorage: WithStorage): void {
         run(storage, [{ kind: "fence", name: "a", token: "x" }, appendTo("a", { writerSeq: "3" })]);
         const wanted = seen(storage);
         compactTo(storage, 5);
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([1, 2, 3, 5]);
         expect(seen(storage)).toEqual(wanted);
         run(storage, [{ kind: "trim", name: "a", before: 4 }]);
         compactTo(storage, 6);
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([3, 6]);
       }),
   );
@@ -183,7 +183,7 @@ export function compactionContract(withStorage: WithStorage): void {
         run(begun(storage), [create, secret, appendTo("a"), { kind: "trim", name: "a", before: 1 }]);
         const wanted = seen(storage) as object;
         compactTo(storage, 4);
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([2, 3, 4]);
         expect(storage.entries(toIndex(2), toIndex(2), 10_000)[0]?.data.length).toBeLessThan(50);
         expect(seen(storage)).toEqual({ ...wanted, batches: expect.anything() });
@@ -221,7 +221,7 @@ export function compactionContract(withStorage: WithStorage): void {
       expect(storage.size() - empty).toBeGreaterThan(1_000_000);
       run(storage, [{ kind: "trim", name: "a", before: 20 }]);
       compactTo(storage, 22);
-      removeAllDead(storage, 100);
+      collectAllGarbage(storage, 100);
       expect(storage.size() - empty).toBeLessThan(20_000);
     }));
 
@@ -235,7 +235,7 @@ export function compactionContract(withStorage: WithStorage): void {
       storage.write(persist({ truncateFrom: toIndex(6) }));
       const metadata = { index: toIndex(9), term: 1, readableIndex: toIndex(9) };
       storage.write(persist({ snapshot: { metadata, rows } }));
-      removeAllDead(storage, rowsMax);
+      collectAllGarbage(storage, rowsMax);
       expect(indexes(storage)).toEqual([7, 9]);
     }),
   );
@@ -258,7 +258,7 @@ export function compactionContract(withStorage: WithStorage): void {
         );
         storage.write(persist({ append: rows.slice(5) }));
         storage.write(persist({ snapshot: { metadata: { ...metadata, index: toIndex(7) }, rows: [] } }));
-        removeAllDead(storage, rowsMax);
+        collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([6, 7]);
       }),
   );
@@ -286,7 +286,7 @@ export function compactionContract(withStorage: WithStorage): void {
       const made = command(4, madeLog("a", 2, 6));
       storage.write(persist({ append: [ended, made, noop(5)] }));
       compactTo(storage, 5);
-      storage.removeDead(100);
+      storage.collectGarbage(100);
       expect(indexes(storage)).toEqual([4]);
       expect(lastIndex(storage)).toBe(5);
     }));
@@ -315,8 +315,8 @@ export function compactionContract(withStorage: WithStorage): void {
     }));
 }
 
-function removeAllDead(storage: Storage, rowsMax: number): void {
-  for (let runs = 0; !storage.removeDead(rowsMax) && runs < 100; runs++);
+function collectAllGarbage(storage: Storage, rowsMax: number): void {
+  for (let runs = 0; !storage.collectGarbage(rowsMax) && runs < 100; runs++);
 }
 
 function compactTo(storage: Storage, index: number): void {

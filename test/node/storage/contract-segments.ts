@@ -26,7 +26,7 @@ export function segmentsContract(withStorage: WithStorage): void {
   const compact = (storage: Storage, rowsMax = 1_000): void => {
     const metadata = { index: lastIndex(storage), term: 1, readableIndex: toIndex(0) };
     storage.write(persist({ snapshot: { metadata, rows: [] } }));
-    for (let runs = 0; !storage.removeDead(rowsMax); runs++) expect(runs).toBeLessThan(100);
+    for (let runs = 0; !storage.collectGarbage(rowsMax); runs++) expect(runs).toBeLessThan(100);
   };
 
   it("a log has its segments in order, from a record on, as of an index", () =>

@@ -84,7 +84,7 @@ function compacted(storage: Storage): Storage {
   storage.write(
     persist({ snapshot: { metadata: { index: end, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
   );
-  storage.removeDead(1_000);
+  storage.collectGarbage(1_000);
   return storage;
 }
 

@@ -27,7 +27,7 @@ export type Step =
   | { readonly kind: "noop" }
   /** Compacts all but this many of the last entries. */
   | { readonly kind: "compact"; readonly tail: number }
-  | { readonly kind: "remove dead"; readonly rowsMax: number }
+  | { readonly kind: "collect garbage"; readonly rowsMax: number }
   /** A snapshot that ends this far after the log, with or without a new incarnation of a log in it. */
   | { readonly kind: "install"; readonly distance: number; readonly hasRow: boolean }
   /** Removes this many of the last entries, if there are so many. */
@@ -106,7 +106,7 @@ const single: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact"), tail: fc.nat(4) }) },
   {
     weight: 1,
-    arbitrary: fc.record({ kind: fc.constant("remove dead"), rowsMax: fc.constantFrom(1, 3, 100) }),
+    arbitrary: fc.record({ kind: fc.constant("collect garbage"), rowsMax: fc.constantFrom(1, 3, 100) }),
   },
   {
     weight: 1,
@@ -168,7 +168,7 @@ export function play(storage: Storage, step: Step): void {
   if (step.kind === "group") playGroup(storage, step.steps, step.fails);
   else if (step.kind === "change") run(storage, [step.command], { term: currentTerm(storage) });
   else if ("name" in step) run(storage, [commandOf(step)], { term: currentTerm(storage) });
-  else if (step.kind === "remove dead") storage.removeDead(step.rowsMax);
+  else if (step.kind === "collect garbage") storage.collectGarbage(step.rowsMax);
   else storage.write(persistOf(storage, step));
 }
 
@@ -190,7 +190,7 @@ function commandOf(step: Extract<Step, { name: string }>): Command {
   }
 }
 
-type Written = Exclude<Step, { name: string } | { kind: "group" | "remove dead" | "change" }>;
+type Written = Exclude<Step, { name: string } | { kind: "group" | "collect garbage" | "change" }>;
 
 function persistOf(storage: Storage, step: Written): Persist {
   const next = lastIndex(storage) + 1;

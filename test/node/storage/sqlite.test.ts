@@ -44,7 +44,7 @@ describe("the unsynced half", () => {
     });
     expect(database.written).toBe(3);
     storage.transaction(() => storage.term(toIndex(1)));
-    storage.removeDead(10);
+    storage.collectGarbage(10);
     expect(database.written).toBe(3);
   });
 
@@ -143,14 +143,14 @@ describe("any writes", () => {
   });
 });
 
-describe("dead rows", () => {
+describe("obsolete rows", () => {
   it("can't be read by any query, whatever was written before", () => {
     fc.assert(
       fc.property(anyLogSteps, fc.nat(3), (steps, tail) => {
         const { storage } = played(steps);
         play(storage, { kind: "compact", tail });
         const before = readable(storage);
-        play(storage, { kind: "remove dead", rowsMax: 1_000 });
+        play(storage, { kind: "collect garbage", rowsMax: 1_000 });
         expect(readable(storage)).toEqual(before);
       }),
       { numRuns: 500 },
@@ -188,7 +188,7 @@ describe("an append with a writer's sequence", () => {
     const compact = (): void => {
       const metadata = { index: toIndex(3), term: 1, readableIndex: toIndex(0) };
       storage.write(persist({ snapshot: { metadata, rows: [] } }));
-      storage.removeDead(1_000);
+      storage.collectGarbage(1_000);
     };
     return { storage, compact };
   }

@@ -284,7 +284,7 @@ export class Finale {
     });
   }
 
-  /** Logs that are over end, and dead rows go. All nodes are asked meanwhile, because a sleeping node does not sweep. */
+  /** Logs that are over end, and obsolete rows go. All nodes are asked meanwhile, because a sleeping node does not sweep. */
   #tidyUp(): void {
     const { scheduler, plan, oracle } = this.#ground.world;
     const { electionTimeoutMs } = plan.options;

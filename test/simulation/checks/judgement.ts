@@ -40,10 +40,10 @@ function requireLiveRows({ id, storage }: Machine, oracle: Oracle): void {
   const everything = Number.MAX_SAFE_INTEGER;
   const rows = storage.rows(toIndex(1), index, everything, everything);
   const there = new Set<number>(rows.map((row) => row.index));
-  const dead = [...there].filter((row) => !live.has(row) && !spare.has(row));
+  const obsolete = [...there].filter((row) => !live.has(row) && !spare.has(row));
   const lost = [...live.keys()].filter((row) => !there.has(row));
-  require(dead.length + lost.length === 0, "what is alive is left", () =>
-    `node ${id} of ${index} still has ${dead}, and lacks ${lost}`);
+  require(obsolete.length + lost.length === 0, "what is alive is left", () =>
+    `node ${id} of ${index} still has ${obsolete}, and lacks ${lost}`);
   const kept = rows.filter((row) => live.get(row.index) === false && hasRecords(row));
   require(kept.length === 0, "erased means erased", () =>
     `node ${id} of ${index} still has the records of ${kept.map((row) => row.index)}`);

@@ -6,7 +6,7 @@ import type { Oracle } from "./oracle.ts";
 import { Replay } from "./replay.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
-/** Whether a cluster has done all its background work: to end and trim logs, and to remove dead rows. */
+/** Whether a cluster has done all its background work: to end and trim logs, and to remove obsolete rows. */
 export class Tidiness {
   readonly #oracle: Oracle;
   readonly #bucket: Bucket;

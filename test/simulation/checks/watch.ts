@@ -8,7 +8,7 @@ import { require } from "./finding.ts";
 interface Stillness {
   readonly sleep: SleepState | null;
   readonly deeds: number;
-  /** What it wrote for consensus. It may still remove dead rows. */
+  /** What it wrote for consensus. It may still remove obsolete rows. */
   readonly persisted: number;
 }
 

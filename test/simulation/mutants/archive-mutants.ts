@@ -50,26 +50,26 @@ export const archiveMutants: readonly Mutant[] = [
   },
   {
     name: "archived rows stay",
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "removed += removeArchived(judgement, log, rowsMax - removed);",
     fault: "removed += 0;",
   },
   {
     name: "a producer is forgotten when its last batch is archived",
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "producersBefore: 0 }",
     fault: "producersBefore: Number.POSITIVE_INFINITY }",
   },
   {
     name: "a producer's first batch is remembered, not its last one",
-    file: "src/node/storage/sqlite-dead.ts",
+    file: "src/node/storage/sqlite-garbage.ts",
     original:
       "+later.idx > it.idx AND later.idx <= ?4\n          AND (later.producer_epoch, later.producer_seq) >",
     fault: "later.idx <= ?4 AND (later.producer_epoch, later.producer_seq) <",
   },
   {
     name: "a trimmed segment stays",
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "removed += rows.removeSegments(unread, rowsMax - removed);",
     fault: "removed += 0;",
   },

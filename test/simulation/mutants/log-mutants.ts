@@ -1,22 +1,22 @@
 import { hasForks, hasSnapshots, isLively, type Mutant } from "./mutant.ts";
 
-/** Faults in logs, their forks, time limits and consumers, and in which rows are dead. */
+/** Faults in logs, their forks, time limits and consumers, and in which rows are obsolete. */
 export const logMutants: readonly Mutant[] = [
   {
-    name: "rows are dead by what is not committed yet",
+    name: "rows are obsolete by what is not committed yet",
     file: "src/node/storage/sqlite.ts",
-    original: "removeDeadRows(rows, this.view(index), ",
-    fault: "removeDeadRows(rows, this.view(Number.MAX_SAFE_INTEGER as Index), ",
+    original: "removeObsoleteRows(rows, this.view(index), ",
+    fault: "removeObsoleteRows(rows, this.view(Number.MAX_SAFE_INTEGER as Index), ",
   },
   {
     name: "a batch goes with a trim that ends inside it",
-    file: "src/node/storage/sqlite-dead.ts",
+    file: "src/node/storage/sqlite-garbage.ts",
     original: "start < ?3 AND start + count <= ?3 AND",
     fault: "start < ?3 AND",
   },
   {
     name: "a metadata entry goes with the value that replaces it",
-    file: "src/node/storage/sqlite-dead.ts",
+    file: "src/node/storage/sqlite-garbage.ts",
     original: '"?3 - 1"',
     fault: '"?3"',
   },
@@ -34,7 +34,7 @@ export const logMutants: readonly Mutant[] = [
     fault: "lastIndex",
   },
   {
-    name: "half of a snapshot says what is dead",
+    name: "half of a snapshot says what is obsolete",
     suits: (plan) => hasSnapshots(plan) && hasForks(plan),
     file: "src/node/tasks/compaction.ts",
     original: "return index === this.#cleanTo || index < readableIndex;",
@@ -140,27 +140,27 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "trimmed records stay where the trim was left out of a snapshot",
     suits: (plan) => hasSnapshots(plan) && hasForks(plan) && !plan.archive.isThere,
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "(index <= readableIndex || incarnation.state.archived > 0)",
     fault: "incarnation.state.archived > 0",
   },
   {
     name: "the batch goes with a state that is replaced",
-    file: "src/node/storage/sqlite-dead.ts",
+    file: "src/node/storage/sqlite-garbage.ts",
     original: "(header.count === 0 && header.producer === null)",
     fault: "(true)",
   },
   {
     name: "what a snapshot left without a state stays",
     suits: ({ nodes, options }) => nodes > 1 && options.tailEntries <= 3 && options.appendBytesMax === 1,
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "      room -= removeStrays(rows, room);\n",
     fault: "",
   },
   {
     name: "a fork that is over frees nothing",
     suits: hasForks,
-    file: "src/node/storage/dead.ts",
+    file: "src/node/storage/garbage.ts",
     original: "return removed + reap(judgement, source, now, rowsMax - removed);",
     fault: "return removed;",
   },
@@ -272,7 +272,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "a trimmed batch keeps its records for its producer",
-    file: "src/node/storage/sqlite-dead.ts",
+    file: "src/node/storage/sqlite-garbage.ts",
     original: "else this.#keepProducer(row, row.producer);",
     fault: "",
   },

@@ -117,7 +117,7 @@ export class Disk implements Storage {
   persisted = 0;
   /** The last unit that is on disk. */
   durableUnit = this.#database.written;
-  /** The index of the last snapshot for which it reported that no dead rows are left. */
+  /** The index of the last snapshot for which it reported that no obsolete rows are left. */
   #cleanTo = 0;
   #checkedUnit = 0;
 
@@ -234,13 +234,13 @@ export class Disk implements Storage {
       `an entry was added, and ${bytes} bytes are more than ${this.#bytesMax}`);
   }
 
-  removeDead(rowsMax: number): boolean {
-    const isClean = this.#inner.removeDead(rowsMax);
+  collectGarbage(rowsMax: number): boolean {
+    const isClean = this.#inner.collectGarbage(rowsMax);
     if (isClean) this.#cleanTo = this.written.snapshot.index;
     return isClean;
   }
 
-  /** Whether it reported that no dead rows are left; null: a half-received snapshot can't tell which rows are dead. */
+  /** Whether it reported that no obsolete rows are left; null: a half-received snapshot can't tell which rows are obsolete. */
   get isClean(): boolean | null {
     const { index, readableIndex } = this.written.snapshot;
     return index < readableIndex ? null : index === this.#cleanTo;
@@ -302,8 +302,8 @@ export class Disk implements Storage {
     return this.#inner.lastFreeing(after, upTo);
   }
 
-  deadBytes(upTo: Index): number {
-    return this.#inner.deadBytes(upTo);
+  obsoleteBytes(upTo: Index): number {
+    return this.#inner.obsoleteBytes(upTo);
   }
 
   view(upTo: Index): LogView {

@@ -170,13 +170,13 @@ function withSummarizers(plan: Plan, seed: number): Plan {
   };
 }
 
-type Tail = Pick<NodeOptions, "tailEntries" | "tailBytes" | "deadRowsMax">;
+type Tail = Pick<NodeOptions, "tailEntries" | "tailBytes" | "obsoleteRowsMax">;
 
 /** In half of the runs the tail is so short that a node that falls behind for a moment needs a snapshot. */
 function drawTail(random: Random): Tail {
   const tailEntries = random.chance(on) ? random.pick([1, 3, 10, 40]) : Number.MAX_SAFE_INTEGER;
   const tailBytes = random.pick([200, 2_000, Number.MAX_SAFE_INTEGER]);
-  return { tailEntries, tailBytes, deadRowsMax: random.pick([1, 2, 5, 1_000]) };
+  return { tailEntries, tailBytes, obsoleteRowsMax: random.pick([1, 2, 5, 1_000]) };
 }
 
 type DrawnLater = keyof Tail | keyof ReturnType<typeof speedOf> | "sleepAfterMs" | "storageBytesMax";

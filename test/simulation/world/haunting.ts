@@ -11,7 +11,7 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
   "start",
   "transaction",
   "write",
-  "removeDead",
+  "collectGarbage",
   "markDamaged",
 ]);
 

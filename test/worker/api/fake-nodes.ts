@@ -200,13 +200,13 @@ export class FakeNodes implements Nodes {
     this.#nodes.delete(name);
   }
 
-  /** All but the last entry is compacted, and dead rows are removed. */
+  /** All but the last entry is compacted, and obsolete rows are removed. */
   compact(shard: string): void {
     const storage = this.#log(shard);
     const index = toIndex(lastIndexOf(storage) - 1);
     const snapshot = { metadata: { index, term: 1, readableIndex: toIndex(0) }, rows: [] };
     storage.write(persist({ snapshot }));
-    storage.removeDead(Number.POSITIVE_INFINITY);
+    storage.collectGarbage(Number.POSITIVE_INFINITY);
   }
 
   #reach(address: NodeAddress): void {

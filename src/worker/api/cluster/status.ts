@@ -205,10 +205,10 @@ export const memberFacts = {
     "At this size of its database, the cluster takes no more records and logs.",
     ({ own }) => own?.measures?.storageLimitBytes,
   ),
-  storage_dead_bytes: fact(
+  storage_obsolete_bytes: fact(
     z.int(),
     "About how many of its bytes are trimmed or deleted, and will be removed soon.",
-    ({ own }) => own?.measures?.storageDeadBytes,
+    ({ own }) => own?.measures?.storageObsoleteBytes,
   ),
   storage_exhausted: fact(
     z.boolean(),

@@ -41,7 +41,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   // Storage.
   ofStatus("storage_bytes"),
   ofStatus("storage_limit_bytes"),
-  ofStatus("storage_dead_bytes"),
+  ofStatus("storage_obsolete_bytes"),
   gauge("storage_full", "Whether it refuses records, as the leader.", (node) => node.storageIsFull),
   counter("broken_invariants", "Errors in the bookkeeping of its isolate", (node) => node.brokenInvariants),
   counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),

@@ -151,11 +151,11 @@ export class TestNode {
     this.#input((raft) => raft.unreachable(peer));
   }
 
-  /** The host compacts up to `index`, after it removed the rows at `dead`. */
-  compact(index: number, ...dead: readonly number[]): void {
+  /** The host compacts up to `index`, after it removed the rows at `obsolete`. */
+  compact(index: number, ...obsolete: readonly number[]): void {
     this.#input((raft) => raft.compact(toIndex(index)));
     const disk = this.#disk;
-    disk.written = { ...disk.written, log: disk.log.filter((entry) => !dead.includes(entry.index)) };
+    disk.written = { ...disk.written, log: disk.log.filter((entry) => !obsolete.includes(entry.index)) };
     if (!this.holdWrites) disk.durable = disk.written;
   }
 

@@ -58,9 +58,9 @@ const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEG
 const dataPerState = 16;
 
 /**
- * The compacted rows of a node, up to `upTo`, with the operations that `removeDeadRows` needs. A method that takes `rowsMax`
+ * The compacted rows of a node, up to `upTo`, with the operations that `removeObsoleteRows` needs. A method that takes `rowsMax`
  * removes at most that many rows, and returns how many. Each row is checked before it is changed or removed: otherwise a damaged
- * column could make a live row look dead, and the damage would vanish with it.
+ * column could make a live row look obsolete, and the damage would vanish with it.
  */
 export class CompactedRows {
   readonly #sql: Sql;
@@ -278,17 +278,17 @@ const readEmptied = (sql: Sql, log: LogId): number =>
 /** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
 const logsMax = 1_000;
 
-/** As `Storage.deadBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no dead records left. */
-export function readDeadBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo: Index): number {
+/** As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no obsolete records left. */
+export function readObsoleteBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo: Index): number {
   const query = `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ? LIMIT ${logsMax}`;
   return column<LogId>(sql, query, judgedIndex, upTo).reduce(
-    (sum, log) => sum + deadBytesOf(sql, view, log),
+    (sum, log) => sum + obsoleteBytesOf(sql, view, log),
     0,
   );
 }
 
 /** Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a running total. */
-function deadBytesOf(sql: Sql, view: LogView, log: LogId): number {
+function obsoleteBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;
   const query = `

@@ -2,14 +2,14 @@ import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
-import type { CompactedRows, Milestone, StateChange } from "./sqlite-dead.ts";
+import type { CompactedRows, Milestone, StateChange } from "./sqlite-garbage.ts";
 
-/** What the steps of one `removeDeadRows` share. */
+/** What the steps of one `removeObsoleteRows` share. */
 interface Judgement {
   readonly rows: CompactedRows;
   /** As of the snapshot index. */
   readonly view: LogView;
-  /** The rows up to here may have come in a snapshot, without rows that were dead at the sender. */
+  /** The rows up to here may have come in a snapshot, without rows that were obsolete at the sender. */
   readonly readableIndex: Index;
   /** The results of `firstNeeded` so far. Each call looks at all forks of its log, and many rows may ask about the same log. */
   readonly needed: Map<LogId, number>;
@@ -18,7 +18,7 @@ interface Judgement {
 }
 
 /**
- * Removes the rows that are dead as of the snapshot index. `view` is as of that index too. These rows are dead:
+ * Garbage collection: removes the rows that are obsolete as of the snapshot index. `view` is as of that index too. These rows are obsolete:
  * - no-ops;
  * - configurations, states and metadata entries that later ones replace (a batch that came with a state stays);
  * - batches that are in segments;
@@ -29,7 +29,7 @@ interface Judgement {
  * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
  * all rows are judged.
  */
-export function removeDeadRows(
+export function removeObsoleteRows(
   rows: CompactedRows,
   view: LogView,
   judgedIndex: Index,
@@ -46,8 +46,8 @@ export function removeDeadRows(
       if (room === 0) return judged;
     }
     if (row === null) return upTo;
-    const removed = removeDeadBy(judgement, row, room);
-    // The row may have made more rows dead, so the next call judges it again.
+    const removed = removeObsoleteBy(judgement, row, room);
+    // The row may have made more rows obsolete, so the next call judges it again.
     if (removed >= room) return judged;
     judged = row.index;
     room -= removed + 1;
@@ -66,8 +66,8 @@ function removeStrays(rows: CompactedRows, rowsMax: number): number {
   return removed;
 }
 
-/** Removes the rows that `row` made dead, up to `rowsMax` of them. */
-function removeDeadBy(judgement: Judgement, row: Milestone, rowsMax: number): number {
+/** Removes the rows that `row` made obsolete, up to `rowsMax` of them. */
+function removeObsoleteBy(judgement: Judgement, row: Milestone, rowsMax: number): number {
   const { rows } = judgement;
   switch (row.kind) {
     case "noop":
