@@ -5,7 +5,7 @@ import { buildSync } from "esbuild";
 import MarkdownIt from "markdown-it";
 
 /**
- * Makes `dist/dashboard/`: the page of `src/dashboard/` as a module, `#dashboard`, that the Worker contains. So the page is there wherever
+ * Makes `dist/dashboard/` from `src/dashboard/`: a module, `#dashboard`, that the Worker contains. So the dashboard is there wherever
  * the Worker runs, also as a part of another one, and needs no settings.
  */
 export function buildDashboard(): void {
@@ -36,7 +36,7 @@ function replace(path: string, text: string): void {
 }
 
 /**
- * The guide for incidents as HTML, without its exercise. Of links to other documents only the words stay, because a deployed page
+ * The guide for incidents as HTML, without its exercise. Of links to other documents only the words stay, because a deployed dashboard
  * does not have them.
  */
 function incidentGuide(root: string): string {
@@ -50,10 +50,10 @@ function incidentGuide(root: string): string {
     );
 }
 
-const types = `/** The names of the files that the page begins with. */
+const types = `/** The names of the files that the dashboard begins with. */
 export declare const script: string;
 export declare const style: string;
-/** All files of the page, by name. */
+/** All files of the dashboard, by name. */
 export declare const files: Readonly<Record<string, string>>;
 `;
 

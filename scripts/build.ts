@@ -6,7 +6,7 @@ import { bundleWorker } from "../src/tools/local/bundle.ts";
 import { buildDashboard } from "./build-dashboard.ts";
 
 /**
- * Makes `dist/`, what the package contains: the page, a module and its types for each other file of `src/`, and the whole
+ * Makes `dist/`, what the package contains: the dashboard, a module and its types for each other file of `src/`, and the whole
  * Worker, the Worker of a rehearsal, the strict runtime and the simulated distance in one module each,
  * so that they run without a bundler.
  */

@@ -13,7 +13,7 @@ import { fillShop, sell } from "./screenshots/shop.ts";
 
 const USAGE = `Usage: npm run screenshots
 
-Takes the pictures of the page and of the simulation that README and docs show, in light and dark, and writes them to docs/images.
+Takes the pictures of the dashboard and of the simulation that README and docs show, in light and dark, and writes them to docs/images.
 It starts a local cluster with the logs of a small shop, builds the site, and needs Chromium at /usr/bin/chromium.`;
 
 const images = fileURLToPath(new URL("../docs/images/", import.meta.url));
@@ -28,7 +28,7 @@ interface Picture {
   readonly shows: (page: Page) => Locator;
 }
 
-/** The pictures of the page, each with its part of the address. */
+/** The pictures of the dashboard, each with its part of the address. */
 const pictures: readonly (Picture & { readonly view: string })[] = [
   { name: "cluster", view: "cluster", shows: (page: Page) => page.getByRole("table").first() },
   {

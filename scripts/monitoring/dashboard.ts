@@ -13,7 +13,7 @@ interface DashboardFile {
   }[];
 }
 
-/** The panels of the dashboard that show something. `rateInterval`: the range of rates. */
+/** The panels of the Grafana dashboard that show something. `rateInterval`: the range of rates. */
 export function dashboardPanels(rateInterval: string): readonly Panel[] {
   const { panels } = JSON.parse(readFileSync("monitoring/dashboard.json", "utf8")) as DashboardFile;
   const filled = (expr: string): string =>

@@ -12,7 +12,7 @@ import { Subscriptions } from "./subscriptions.tsx";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
-/** A part of the page, at `#/NAME`. */
+/** A part of the dashboard, at `#/NAME`. */
 interface View {
   readonly name: string;
   readonly title: string;

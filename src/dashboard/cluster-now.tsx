@@ -12,7 +12,7 @@ export const nodeMs = 3_000;
 const lateMs = 5_000;
 
 /**
- * What is known about the cluster, and whether that is still current. Every part of the page uses this to show the cluster's
+ * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this to show the cluster's
  * health, or that something is live.
  */
 interface ClusterNow extends Asked<ClusterStatus> {

@@ -19,7 +19,7 @@ const unreachedMs = 1_000;
 
 /**
  * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it asks again that long
- * after each answer, while the page is visible. A page that nobody uses asks less often.
+ * after each answer, while the dashboard is visible. A dashboard that nobody uses asks less often.
  */
 export function useAnswer<T>(
   ask: (signal: AbortSignal) => Promise<T>,
@@ -57,7 +57,7 @@ export function useAnswer<T>(
   return { ...answer, again: () => setRound((before) => before + 1) };
 }
 
-/** Whether somebody has used the page lately. The frame calls it once, and the session tells all other parts. */
+/** Whether somebody has used the dashboard lately. The frame calls it once, and the session tells all other parts. */
 export function useAttention(): boolean {
   const [isAttended, setAttended] = useState(true);
   useEffect(() => {
@@ -74,7 +74,7 @@ export function useAttention(): boolean {
   return isAttended;
 }
 
-/** The pause between two requests: `everyMs`, or longer on a page that nobody uses. */
+/** The pause between two requests: `everyMs`, or longer on a dashboard that nobody uses. */
 export function useInterval<T extends number | undefined>(everyMs: T): T | number {
   return useSession().isAttended || everyMs === undefined ? everyMs : unattendedEveryMs;
 }
@@ -108,7 +108,7 @@ export function historyHook<T, H>(
   };
 }
 
-/** The parts of the address within the page: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
+/** The parts of the address within the dashboard: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
 export function useAddress(): readonly string[] {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {

@@ -1,12 +1,12 @@
 /**
- * How often the page polls. Each request is billed: a status each second would use up the free plan's daily requests in nine
+ * How often the dashboard polls. Each request is billed: a status each second would use up the free plan's daily requests in nine
  * hours.
  */
 
 /** How often the nodes are asked how they are, ms: in the view that shows them, and in the other views. */
 export const watchMs = { nodes: 1_000, others: 5_000 };
 
-/** The page counts as used for this long after the last key or move of the pointer. */
+/** The dashboard counts as used for this long after the last key or move of the pointer. */
 export const attendedMs = 600_000;
 
 /** How often a page that nobody uses repeats its requests. */

@@ -4,10 +4,10 @@ import { isProblem, TimberlineError } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../client/wording/settings.ts";
 
-/** The address of the API. The page is part of it, with its files at `page/`. */
+/** The address of the API. The dashboard is part of it, with its files at `dashboard/`. */
 export const url = new URL("..", import.meta.url);
 
-/** The client of the page, and what its token allows. */
+/** The client of the dashboard, and what its token allows. */
 export interface Access {
   readonly client: Timberline;
   /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
@@ -17,7 +17,7 @@ export interface Access {
 }
 
 interface Session extends Access {
-  /** Somebody has used the page lately. */
+  /** Somebody has used the dashboard lately. */
   readonly isAttended: boolean;
   /** Since when the API has not answered, ms since the epoch; null: it answers. */
   readonly silentSince: number | null;
@@ -62,7 +62,7 @@ export function connect(token: string | null, { onRefused, onContact }: Listener
   return { client, prefix, allows: (action, log = "") => actions.includes(action) && log.startsWith(prefix) };
 }
 
-/** The page aborts a request when its answer is no longer wanted. */
+/** The dashboard aborts a request when its answer is no longer wanted. */
 const wasAborted = (error: unknown): boolean =>
   error instanceof Error && Object(error.cause).name === "AbortError";
 

@@ -8,7 +8,7 @@ export type Fields = Readonly<Record<string, string>>;
 
 type Submit = (fields: Fields, form: HTMLFormElement) => unknown;
 
-/** The `onSubmit` of a form that `submit` handles within the page. */
+/** The `onSubmit` of a form that `submit` handles within the dashboard. */
 export const submitTo = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
   event.preventDefault();
   submit(Object.fromEntries(new FormData(event.currentTarget)) as Fields, event.currentTarget);

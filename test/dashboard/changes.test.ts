@@ -49,7 +49,7 @@ test.each<[string, ClusterStatus, ClusterStatus, string[]]>([
   ],
   ["a removed node", two, status([member(1)]), ["Node 2 (weur) was removed."]],
   ["sleep", two, { ...two, asleep: true }, ["The cluster fell asleep."]],
-])("the page tells of %s", (_, before, after, changes) => {
+])("the dashboard tells of %s", (_, before, after, changes) => {
   expect(changesBetween(before, after)).toEqual(changes);
 });
 

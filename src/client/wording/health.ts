@@ -255,7 +255,7 @@ function wellText(status: ClusterStatus): string {
   return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}${unknown}`;
 }
 
-/** The columns in which the command line and the page show a shard. */
+/** The columns in which the command line and the dashboard show a shard. */
 export function shardFacts(shard: ShardSummary) {
   const { leader, asleep, members, split } = shard;
   const well = split ? "splitting" : asleep ? "asleep" : "awake";

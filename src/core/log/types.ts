@@ -184,7 +184,7 @@ export interface Batch {
  * 1. its default in `plainAppend` (`state.ts`), and its rule in `decide-append.ts`;
  * 2. HTTP in `worker/api/logs/append.ts`, and sessions in `protocol/sessions/input.ts` and `node/sessions/appends.ts`;
  * 3. the client in `client/appending.ts`, and the command line in `tools/cli/commands/append.ts`;
- * 4. if they need it: the producer (`client/backlog.ts`), the page (`dashboard/logs/append-form.tsx`) and Durable Streams
+ * 4. if they need it: the producer (`client/backlog.ts`), the dashboard (`dashboard/logs/append-form.tsx`) and Durable Streams
  *    (`worker/streams/append-to-stream.ts`). The service binding takes the client's options by itself;
  * 5. a row in `docs/reference/interfaces.md`. `npm run reference` writes the rest of the docs.
  */

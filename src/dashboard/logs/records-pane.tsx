@@ -97,7 +97,7 @@ function Moves({ records, kind, description: { earliest, tail }, go }: Reading) 
   );
 }
 
-/** Whether new records appear by themselves, as far as the page knows. */
+/** Whether new records appear by themselves, as far as the dashboard knows. */
 function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: Reading) {
   const { silentSince } = useSession();
   const { isLeaderless } = useClusterNow();

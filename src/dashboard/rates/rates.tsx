@@ -48,7 +48,7 @@ export function Rates() {
 interface Sample {
   /** s since the epoch. */
   readonly at: number;
-  /** The values in the order of `measures`; empty: the page was hidden or got no answer. */
+  /** The values in the order of `measures`; empty: the dashboard was hidden or got no answer. */
   readonly values: readonly Values[];
 }
 

@@ -143,7 +143,7 @@ test("without the API nothing says that it is live or well; once it is back, all
   await other.page.close();
 });
 
-test("if the account has reached a limit, the page says which, and when it ends", async () => {
+test("if the account has reached a limit, the dashboard says which, and when it ends", async () => {
   await local.platform.set({ budget: { requests: 0 } });
   const notice = opened.page.getByText("daily limit of requests. That ends at 00:00 UTC");
   await notice.waitFor();
@@ -152,7 +152,7 @@ test("if the account has reached a limit, the page says which, and when it ends"
   await notice.waitFor({ state: "hidden" });
 });
 
-test("if most nodes are lost, the page says why, what to do, and shows what the last one has", async () => {
+test("if most nodes are lost, the dashboard says why, what to do, and shows what the last one has", async () => {
   const { page } = opened;
   // The console reports each answer that says that there is no leader.
   const seen = { page, errors: [] };

@@ -12,7 +12,7 @@ const token = "an-administrator";
 const cluster = useCluster({ vars: { ADMIN_TOKEN: token, JWT_SECRET } });
 const browser = useChromium();
 
-test("the page asks for a token, says why it is refused, and keeps it only if it is told to", async () => {
+test("the dashboard asks for a token, says why it is refused, and keeps it only if it is told to", async () => {
   const opened = await browser.open(cluster.url);
   const { page } = opened;
   const tokenField = page.getByLabel("Token", { exact: true });
@@ -43,7 +43,7 @@ test("the page asks for a token, says why it is refused, and keeps it only if it
   await page.close();
 });
 
-test("the page offers only what the token allows", async () => {
+test("the dashboard offers only what the token allows", async () => {
   await new Timberline({ url: cluster.url, token }).log("shop/orders").create();
   const changesOf = async (actions: readonly string[]): Promise<readonly string[]> => {
     const { page } = await browser.open(`${cluster.url}/#/logs/shop%2Forders`);
@@ -68,7 +68,7 @@ test("the guide for incidents is shown without a token", async () => {
   await page.close();
 });
 
-test("the policy of the page runs no script but its own", async () => {
+test("the policy of the dashboard runs no script but its own", async () => {
   const { page } = await browser.open(cluster.url);
   const violated = await page.evaluate(
     () =>
@@ -86,14 +86,14 @@ test("the policy of the page runs no script but its own", async () => {
   await page.close();
 });
 
-test("a file of the page may be kept for ever", async () => {
-  const { headers } = await fetch(`${cluster.url}/page/${script}`);
+test("a file of the dashboard may be kept for ever", async () => {
+  const { headers } = await fetch(`${cluster.url}/dashboard/${script}`);
   expect(headers.get("Content-Type")).toBe("text/javascript; charset=utf-8");
   expect(headers.get("Cache-Control")).toContain("immutable");
-  expect((await fetch(`${cluster.url}/page/toString`)).status).toBe(404);
+  expect((await fetch(`${cluster.url}/dashboard/toString`)).status).toBe(404);
 });
 
-test("the page is small: all its files have less than 150 KB, compressed", () => {
+test("the dashboard is small: all its files have less than 150 KB, compressed", () => {
   const bytes = Object.values(files).reduce((sum, text) => sum + gzipSync(text).length, 0);
   expect(bytes).toBeLessThan(150_000);
 });

@@ -138,7 +138,7 @@ describe("the records of a log", () => {
     await expectSound(opened);
   });
 
-  test("may come fast and be large: the page keeps few of them", async () => {
+  test("may come fast and be large: the dashboard keeps few of them", async () => {
     for (let batch = 0; batch < 5; batch++)
       await log.append(Array.from({ length: 1_000 }, (_, n) => ({ json: { batch, n } })));
     await record(5_249).waitFor();

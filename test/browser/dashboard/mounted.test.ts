@@ -8,7 +8,7 @@ const entryPoint = fileURLToPath(new URL("../../library/worker/worker.ts", impor
 const cluster = useCluster({ entryPoint });
 const browser = useChromium();
 
-test("within a Worker of one's own the page works below its path, for the users of that site", async () => {
+test("within a Worker of one's own the dashboard works below its path, for the users of that site", async () => {
   const opened = await browser.open(cluster.url);
   const { page } = opened;
   await page.context().addCookies([{ name: "user", value: "ada", url: cluster.url }]);

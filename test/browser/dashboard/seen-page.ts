@@ -10,7 +10,7 @@ export const sizes = [
   { width: 390, height: 844 },
 ] as const;
 
-/** Opens a view of the page at the root of a cluster: `logs` for `#/logs`. */
+/** Opens a view of the dashboard at the root of a cluster: `logs` for `#/logs`. */
 export async function openView(browser: Chromium, cluster: string, view: string): Promise<OpenPage> {
   const opened = await browser.open(`${cluster}/#/${view}`);
   await opened.page.waitForSelector("main h1");
@@ -19,7 +19,7 @@ export async function openView(browser: Chromium, cluster: string, view: string)
 
 /** What holds of each view at any time: axe has no findings `within` it, in light and dark, and the console has no errors. */
 export async function expectSound({ page, errors }: OpenPage, within = "html"): Promise<void> {
-  // Not as a script of the page, which its policy forbids.
+  // Not as a script of the dashboard, which its policy forbids.
   if (await page.evaluate("globalThis.axe === undefined")) await page.evaluate(axe.source);
   // To describe each element that passes, and to send that here, would take longer than the checks.
   const check = `axe.run("${within}", { resultTypes: ["violations"] }).then(({ violations }) => violations)`;

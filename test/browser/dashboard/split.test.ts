@@ -12,7 +12,7 @@ const browser = useChromium();
 
 const setNewNode = (fault: string) => fetch(`${local.url}/faults/3/${fault}?shard=8`, { method: "POST" });
 
-test("a shard is split after a warning, and the page shows how far that is", async () => {
+test("a shard is split after a warning, and the dashboard shows how far that is", async () => {
   const opened = await openView(browser, local.url, "cluster");
   const { page } = opened;
   await setNewNode("down");

@@ -31,9 +31,9 @@ describe("below a prefix", () => {
     expect(page.text).toContain(`<a href="${root}/v1/logs">`);
   });
 
-  test("the page of the root loads its files from below the prefix", async () => {
+  test("the dashboard loads its files from below the prefix", async () => {
     const page = await api.send("GET", root, { headers: { Accept: "text/html" } });
-    const files = [...page.text.matchAll(/(?:src|href)="([^"]*\/page\/[^"]*)"/g)].map(
+    const files = [...page.text.matchAll(/(?:src|href)="([^"]*\/dashboard\/[^"]*)"/g)].map(
       ([, file = ""]) => file,
     );
     expect(files).toHaveLength(2);

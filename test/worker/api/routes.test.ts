@@ -58,7 +58,7 @@ describe("a request that misses a route by little hears of it:", () => {
 });
 
 describe("the root", () => {
-  test("is a page for a browser, which loads and runs only its own files", async () => {
+  test("is the dashboard for a browser, which loads and runs only its own files", async () => {
     const accept = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
     const answer = await api.send("GET", "/", { headers: { Accept: accept } });
     expect(answer.status).toBe(200);

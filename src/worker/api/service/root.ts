@@ -20,20 +20,20 @@ const links = {
 const rootOutput = z.object({ name: z.string(), links: z.record(z.string(), z.string()) }).openapi("Root");
 
 /** The frame that `src/dashboard/` fills. Without scripts it shows the links. */
-const pageOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
+const frameOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Timberline</title>
 <link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E%3Cpath fill='%232f7d5b' d='M8 1 15 14H1Z'/%3E%3C/svg%3E">
-<link rel="stylesheet" href="${prefix}/page/${style}">
-<script type="module" src="${prefix}/page/${script}"></script>
+<link rel="stylesheet" href="${prefix}/dashboard/${style}">
+<script type="module" src="${prefix}/dashboard/${script}"></script>
 </head>
 <body>
 <noscript>
 <h1>Timberline</h1>
-<p>A durable, ordered log. This is its HTTP API; its page needs JavaScript.</p>
+<p>A durable, ordered log. This is its HTTP API; its dashboard needs JavaScript.</p>
 <ul>
 ${Object.entries(shown).map(([path, what]) => html`<li><a href="${path}">${path}</a>: ${what}</li>`)}
 </ul>
@@ -44,19 +44,19 @@ ${Object.entries(shown).map(([path, what]) => html`<li><a href="${path}">${path}
 
 const headers = {
   Vary: "Accept",
-  // The page loads its own files, and asks this API.
+  // The dashboard loads its own files, and asks this API.
   "Content-Security-Policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   "Referrer-Policy": "no-referrer",
   "X-Content-Type-Options": "nosniff",
 };
 
-/** `GET /`: the page for people, links for programs. Open to all. */
+/** `GET /`: the dashboard for people, links for programs. Open to all. */
 export const root = route({
   summary: "Where to go from here",
   responses: {
     200: {
-      description: "A page for people, or links as JSON.",
+      description: "The dashboard for people, or links as JSON.",
       content: { "application/json": { schema: rootOutput }, "text/html": { schema: z.string() } },
     },
   },
@@ -68,14 +68,14 @@ export const root = route({
     const entries = Object.entries(links).map(([path, what]) => [prefix + path, what]);
     const shown: Record<string, string> = Object.fromEntries(entries);
     if (format === "text/html")
-      return c.html(pageOf(prefix, shown), 200, { ...headers, "Cache-Control": "no-cache" });
+      return c.html(frameOf(prefix, shown), 200, { ...headers, "Cache-Control": "no-cache" });
     return c.json({ name: "timberline", links: shown }, 200, headers);
   },
 });
 
-/** `GET /page/NAME`: the scripts and the style of the page at `/`. Open to all. Ignores `Accept`. */
-export const pageFile = route({
-  summary: "A file of the page at /",
+/** `GET /dashboard/NAME`: the scripts and the style of the dashboard at `/`. Open to all. Ignores `Accept`. */
+export const dashboardFile = route({
+  summary: "A file of the dashboard at /",
   params: z.object({ file: z.string() }),
   responses: {
     200: {
@@ -86,7 +86,7 @@ export const pageFile = route({
   handle({ c, params: { file } }) {
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
-      throw new Problem("route-not-found", `The page has no such file now. Load ${prefixOf(c.env)}/ again.`);
+      throw new Problem("route-not-found", `There is no such file now. Load ${prefixOf(c.env)}/ again.`);
     return c.body(constantBody(text), 200, {
       "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
       "Cache-Control": "public, max-age=31536000, immutable",

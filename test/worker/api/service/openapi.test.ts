@@ -104,7 +104,7 @@ describe("the OpenAPI document", () => {
       "get /v1/cluster/backup",
       "post /v1/cluster/restore",
       "get /",
-      "get /page/{file}",
+      "get /dashboard/{file}",
       "post /v1/cluster/purge",
       "get /healthz",
       "get /readyz",
