@@ -30,7 +30,7 @@ import { RecentRequests } from "./requests/recent-requests.ts";
 import { openRequest, replyTo } from "./requests/serve.ts";
 import { serveJoining } from "./requests/serve-command.ts";
 import { withConsistency } from "./requests/serve-query.ts";
-import { Readers, type Ticket, Waiting } from "./requests/waiting.ts";
+import { type PendingRequest, Readers, Waiting } from "./requests/waiting.ts";
 import { Growth } from "./splits/growth.ts";
 import { Splits } from "./splits/splits.ts";
 import { Splitter } from "./splits/splitter.ts";
@@ -245,12 +245,12 @@ export class Member {
       return () => {};
     }
     const admitted = this.#load.admit(request);
-    const { serve, ticket } = openRequest(this.#parts, request, timeoutMs, mayHandOn, (given) => {
+    const { serve, pending } = openRequest(this.#parts, request, timeoutMs, mayHandOn, (given) => {
       admitted.answered();
       measured.answer(given);
     });
-    this.#enterInTurn(request, ticket, (waitedMs) => {
-      if (request.asker) this.#waiting.forFollower({ follower: request.asker.id, ticket, give: reply });
+    this.#enterInTurn(request, pending, (waitedMs) => {
+      if (request.asker) this.#waiting.forFollower({ follower: request.asker.id, pending, give: reply });
       measured.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
       admitted.served();
       const { length } = this.#parts.joining;
@@ -258,16 +258,16 @@ export class Member {
       // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one row together.
       if (this.#parts.joining.length <= length) this.#take(null);
     });
-    return () => ticket.answer(ticket.ifLate());
+    return () => pending.answer(pending.ifLate());
   }
 
   /** A request waits for its tenant's turn. A query that this node does not hand on waits later, when it reads. */
-  #enterInTurn(request: Request, ticket: Ticket, input: (waitedMs: number) => void): void {
+  #enterInTurn(request: Request, pending: PendingRequest, input: (waitedMs: number) => void): void {
     const { limiter } = this.#parts;
     const { tenant = "" } = request;
     const leads = this.raft.state.role.name === "leader";
     const enter = (waitedMs: number): void => {
-      if (!ticket.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
+      if (!pending.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
       this.#enter(() => input(waitedMs));
     };
     const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
@@ -276,7 +276,7 @@ export class Member {
     else if (!limiter.mustWait(tenant)) enter(0);
     else {
       const since = this.now();
-      awaitTurn(this.#parts, tenant, ticket, () => enter(this.now() - since));
+      awaitTurn(this.#parts, tenant, pending, () => enter(this.now() - since));
     }
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { RecentRequests } from "../../src/node/requests/recent-requests.ts";
-import { Ticket } from "../../src/node/requests/waiting.ts";
+import { PendingRequest } from "../../src/node/requests/waiting.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import { filled, low } from "./splitting.ts";
@@ -27,7 +27,7 @@ test("an id is remembered for as long as its window is accepted, which is not fo
   const { window } = recent;
   const ignore = (): void => {};
   const isFirst = (id: string) =>
-    recent.isFirstCopy(id, new Ticket(ignore, () => ({ kind: "transferring" })), ignore);
+    recent.isFirstCopy(id, new PendingRequest(ignore, () => ({ kind: "transferring" })), ignore);
   isFirst("x");
   for (let other = 0; recent.accepts(window); other += 1) {
     expect([isFirst("x"), other < 5_000]).toEqual([false, true]);

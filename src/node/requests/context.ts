@@ -25,11 +25,11 @@ import type { Placement } from "../tasks/placement.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { Quotas } from "./quotas.ts";
 import type { RecentRequests } from "./recent-requests.ts";
-import type { Expected, Ticket, Waiting } from "./waiting.ts";
+import type { Expected, PendingRequest, Waiting } from "./waiting.ts";
 
 /** A request on its way through this node. */
 export interface ServeContext {
-  readonly ticket: Ticket;
+  readonly pending: PendingRequest;
   /** How long the request may still take, ms. */
   readonly timeoutMs: number;
   /** The end of this node's log when the request was first served. */
@@ -52,7 +52,7 @@ export interface Caller {
   readonly slot: number | undefined;
   /** The limits of its tenant. */
   readonly quotas: readonly Quota[];
-  readonly ticket: Ticket;
+  readonly pending: PendingRequest;
 }
 
 /** The parts of the node that requests go through. */
@@ -87,23 +87,28 @@ export const failure = ({ raft }: MemberParts, reason: FailureReason): Failure =
 });
 
 /** Runs `work` once: when it is the tenant's turn, or when the request ends before that. */
-export function awaitTurn(parts: MemberParts, tenant: string, ticket: Ticket, work: () => void): void {
-  const { ifLate } = ticket;
+export function awaitTurn(
+  parts: MemberParts,
+  tenant: string,
+  pending: PendingRequest,
+  work: () => void,
+): void {
+  const { ifLate } = pending;
   let isWaiting = true;
   const run = (): void => {
     if (!isWaiting) return;
     isWaiting = false;
     leave();
-    ticket.ifLate = ifLate;
+    pending.ifLate = ifLate;
     work();
   };
   const leave = parts.limiter.wait(tenant, run);
-  ticket.ifLate = () => {
+  pending.ifLate = () => {
     // A long poll whose time runs out keeps its usual answer: the empty page.
     const late = ifLate();
     return late.kind === "failure" ? failure(parts, "too-many-requests") : late;
   };
-  ticket.atEnd(run);
+  pending.atEnd(run);
 }
 
 /** Requests that only the leader can serve. */
@@ -130,22 +135,22 @@ export function handOn(
   parts: MemberParts,
   request: LeaderRequest,
   context: ServeContext,
-  ticket: Pick<Ticket, "answer">,
+  pending: Pick<PendingRequest, "answer">,
 ): void {
   const { raft, detector } = parts;
   const { leader, id, currentTerm: term } = raft.state;
   if (!context.mayHandOn || leader === null || leader === id || detector.isLeaderLost) {
-    ticket.answer(failure(parts, "not-leader"));
+    pending.answer(failure(parts, "not-leader"));
     return;
   }
   const lost = (): Failure => failure(parts, ifLost[request.kind]);
-  const endWatch = detector.watch(() => context.ticket.answer(lost()));
+  const endWatch = detector.watch(() => context.pending.answer(lost()));
   const give = (answer: Answer): void => {
     endWatch();
-    ticket.answer(answer);
+    pending.answer(answer);
   };
-  context.ticket.ifLate = lost;
-  context.ticket.atEnd(endWatch);
+  context.pending.ifLate = lost;
+  context.pending.atEnd(endWatch);
   const commands = request.kind === "command" || request.kind === "commands";
   const entered = commands ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
   parts.counters.calls += 1;
@@ -158,7 +163,7 @@ export function handOn(
     parts.enter(() => {
       raft.step(answer.durable, parts.now());
       parts.write();
-      context.ticket.atEnd(afterCommit(parts, { ...answer, term: answer.durable.term }, give, lost));
+      context.pending.atEnd(afterCommit(parts, { ...answer, term: answer.durable.term }, give, lost));
     });
   });
 }
@@ -169,12 +174,12 @@ export function awaitEntry(
   index: Index,
   term: Term,
   answer: Answer,
-  ticket: Ticket,
+  pending: PendingRequest,
 ): void {
   const expected = { index, term, answer };
-  ticket.ifLate = () => failure(parts, "outcome-unknown");
-  ticket.ifCommitted = () => expected;
-  ticket.atEnd(afterCommit(parts, expected, (given) => ticket.answer(given), ticket.ifLate));
+  pending.ifLate = () => failure(parts, "outcome-unknown");
+  pending.ifCommitted = () => expected;
+  pending.atEnd(afterCommit(parts, expected, (given) => pending.answer(given), pending.ifLate));
 }
 
 /** Returns a function that cancels the wait. `unknown` makes the answer if the log does not show what has happened. */
@@ -201,7 +206,7 @@ function afterCommit(
 export function confirm(
   parts: MemberParts,
   atLeast: Index,
-  ticket: Pick<Ticket, "answer">,
+  pending: Pick<PendingRequest, "answer">,
   then: (index: Index) => void,
   asker: Asker | null = null,
   mayWrite = false,
@@ -209,11 +214,11 @@ export function confirm(
   const { storageLimit } = parts;
   const context = parts.raft.read(atLeast, asker, mayWrite && !storageLimit.isFull && !storageLimit.isShort);
   if (context === "not-leader") {
-    ticket.answer(failure(parts, context));
+    pending.answer(failure(parts, context));
     return;
   }
   parts.waiting.forRead(context, (index) => {
-    if (index === null) ticket.answer(failure(parts, "not-leader"));
+    if (index === null) pending.answer(failure(parts, "not-leader"));
     else then(index);
   });
 }

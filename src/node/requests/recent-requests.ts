@@ -1,13 +1,13 @@
 import type { Term } from "../../core/raft/types.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
-import type { Expected, Ticket } from "./waiting.ts";
+import type { Expected, PendingRequest } from "./waiting.ts";
 
 /** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */
 const windowSize = 2_048;
 
 /** A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the log. */
 type Remembered =
-  | { readonly ticket: Ticket }
+  | { readonly pending: PendingRequest }
   | { readonly answer: Answer }
   | { readonly expected: Expected }
   | "stored";
@@ -41,46 +41,46 @@ export class RecentRequests {
    * Whether this is the first copy of an append. Any later copy gets the answer of the first one. If that one has timed out
    * before its commit, the later copy goes on with `awaitCommit`.
    */
-  isFirstCopy(id: string, ticket: Ticket, awaitCommit: (expected: Expected) => void): boolean {
+  isFirstCopy(id: string, pending: PendingRequest, awaitCommit: (expected: Expected) => void): boolean {
     const first = this.#find(id);
     if (typeof first !== "object") {
-      this.#remember(id, ticket, (answer) => {
+      this.#remember(id, pending, (answer) => {
         if (mayRunAgain(answer)) return null;
-        const expected = answer.kind === "failure" ? ticket.ifCommitted() : null;
+        const expected = answer.kind === "failure" ? pending.ifCommitted() : null;
         return expected === null ? { answer } : { expected };
       });
       return true;
     }
-    if ("answer" in first) ticket.answer(first.answer);
+    if ("answer" in first) pending.answer(first.answer);
     else if ("expected" in first) awaitCommit(first.expected);
     else {
-      ticket.ifLate = () => ({ kind: "failure", reason: "outcome-unknown", leader: null });
-      first.ticket.atEnd((answer) => ticket.answer(answer));
+      pending.ifLate = () => ({ kind: "failure", reason: "outcome-unknown", leader: null });
+      first.pending.atEnd((answer) => pending.answer(answer));
     }
     return false;
   }
 
   /** Remembers a call of a session, which the session's next call may name. */
-  addCall(id: string, ticket: Ticket): void {
-    this.#remember(id, ticket, (answer) => (isStored(answer) ? "stored" : null));
+  addCall(id: string, pending: PendingRequest): void {
+    this.#remember(id, pending, (answer) => (isStored(answer) ? "stored" : null));
   }
 
   /** Whether all appends of that call are in the log of this leader of `term`. Then no later entry is committed without them. */
   isInLog(id: string, term: Term): boolean {
     const call = this.#find(id);
     if (typeof call !== "object") return call === "stored";
-    return "ticket" in call && call.ticket.ifCommitted()?.term === term;
+    return "pending" in call && call.pending.ifCommitted()?.term === term;
   }
 
   #find(id: string): Remembered | undefined {
     return this.#newer.requests.get(id) ?? this.#older.requests.get(id);
   }
 
-  #remember(id: string, ticket: Ticket, keep: (answer: Answer) => Remembered | null): void {
+  #remember(id: string, pending: PendingRequest, keep: (answer: Answer) => Remembered | null): void {
     if (this.#newer.requests.size >= windowSize) [this.#older, this.#newer] = [this.#newer, newWindow()];
     const { requests } = this.#newer;
-    requests.set(id, { ticket });
-    ticket.atEnd((answer) => {
+    requests.set(id, { pending });
+    pending.atEnd((answer) => {
       const kept = keep(answer);
       if (kept === null) requests.delete(id);
       else requests.set(id, kept);

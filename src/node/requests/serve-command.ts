@@ -20,7 +20,7 @@ import type {
   OutcomeAnswer,
 } from "../../protocol/transport/requests.ts";
 import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
-import { type Expected, Ticket } from "./waiting.ts";
+import { type Expected, PendingRequest } from "./waiting.ts";
 
 /** A caller, and its part of the outcome. */
 interface Recipient {
@@ -37,9 +37,9 @@ export function serveCommand(
   command: Command,
   { near, beganAt, slot }: Carried & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
-  ticket: Ticket,
+  pending: PendingRequest,
 ): Answer | null {
-  const caller = { near: near ?? null, slot, quotas, ticket };
+  const caller = { near: near ?? null, slot, quotas, pending };
   const now = parts.host.now();
   const began = beganAt ?? now;
   // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
@@ -87,8 +87,8 @@ function serveAs(
     decision.unwritten && lackOfRoom(parts, decision.unwritten, recipients[0]?.caller.quotas ?? []);
   if (lack) return failAll(parts, lack, recipients);
   const answer = toAnswer(decision.outcome);
-  for (const { ticket } of recipients.map(({ caller }) => caller))
-    confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
+  for (const { pending } of recipients.map(({ caller }) => caller))
+    confirm(parts, lastIndex, pending, () => pending.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
 }
 
@@ -124,14 +124,14 @@ function propose(
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
     if (isAppend) parts.placement.appended(caller.near, parts.now());
-    awaitEntry(parts, index, term, toAnswer(of(whole)), caller.ticket);
+    awaitEntry(parts, index, term, toAnswer(of(whole)), caller.pending);
   }
   return null;
 }
 
 function failAll(parts: MemberParts, reason: FailureReason, recipients: readonly Recipient[]): Failure {
   const failed = failure(parts, reason);
-  for (const { caller } of recipients) caller.ticket.answer(failed);
+  for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
 }
 
@@ -145,7 +145,7 @@ export function serveCommands(
   parts: MemberParts,
   request: CommandsRequest,
   quotas: readonly Quota[],
-  ticket: Ticket,
+  pending: PendingRequest,
 ): void {
   const { commands } = request;
   const outcomes = {
@@ -157,15 +157,15 @@ export function serveCommands(
     const give = (answer: Answer): void => {
       outcomes.answers[at] = answerTo({ kind: "command", command }, answer);
       left = lowered(left, 1, "the commands without an answer");
-      if (left === 0) ticket.answer(outcomes);
+      if (left === 0) pending.answer(outcomes);
     };
-    return { command, one: new Ticket(give, () => failure(parts, "timeout")) };
+    return { command, one: new PendingRequest(give, () => failure(parts, "timeout")) };
   });
-  ticket.ifLate = () => {
+  pending.ifLate = () => {
     for (const { one } of each) one.answer(one.ifLate());
     return outcomes;
   };
-  ticket.ifCommitted = () => ifAllCommitted(each.map(({ one }) => one));
+  pending.ifCommitted = () => ifAllCommitted(each.map(({ one }) => one));
   let undone: Answer | null = null;
   for (const { command, one } of each) {
     if (undone !== null) one.answer(undone);
@@ -177,11 +177,11 @@ export function serveCommands(
 }
 
 /** The answers to commands that all have an entry. One leader has made these entries, so the commit of the last one commits them all. */
-function ifAllCommitted(tickets: readonly Ticket[]): Expected | null {
+function ifAllCommitted(requests: readonly PendingRequest[]): Expected | null {
   const answers: OutcomeAnswer[] = [];
   let last: Expected | undefined;
-  for (const ticket of tickets) {
-    const expected = ticket.ifCommitted();
+  for (const pending of requests) {
+    const expected = pending.ifCommitted();
     if (expected?.answer.kind !== "outcome") return null;
     answers.push(expected.answer);
     if (last === undefined || expected.index > last.index) last = expected;

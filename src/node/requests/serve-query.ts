@@ -13,7 +13,7 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
-import type { Ticket } from "./waiting.ts";
+import type { PendingRequest } from "./waiting.ts";
 
 type Asked = Carried & QueryRequest;
 
@@ -30,7 +30,7 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
 
 /** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
 export function serveQuery(parts: MemberParts, request: Asked, context: ServeContext): void {
-  const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.ticket);
+  const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.pending);
   // An anonymous reader must not make the owner pay for rows.
   const mayWrite = parts.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
@@ -38,13 +38,13 @@ export function serveQuery(parts: MemberParts, request: Asked, context: ServeCon
     // entry after the snapshot, because compaction leaves the last entries.
     answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (parts.raft.state.role.name === "leader") {
-    confirm(parts, toIndex(0), context.ticket, answerFrom, null, mayWrite);
+    confirm(parts, toIndex(0), context.pending, answerFrom, null, mayWrite);
   } else {
     const answer = (given: Answer): void => {
       // Another leader has replaced the entry that was to confirm the read.
       const isSuperseded = given.kind === "failure" && given.reason === "superseded";
       if (given.kind === "read-index") answerFrom(given.index);
-      else context.ticket.answer(isSuperseded ? failure(parts, "not-leader") : given);
+      else context.pending.answer(isSuperseded ? failure(parts, "not-leader") : given);
     };
     const { id, currentTerm: term } = parts.raft.state;
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
@@ -68,37 +68,37 @@ function answerQuery(
   parts: MemberParts,
   request: Asked,
   index: Index,
-  ticket: Ticket,
+  pending: PendingRequest,
   hasTurn = false,
 ): void {
-  if (ticket.isAnswered) return;
+  if (pending.isAnswered) return;
   const { tenant = "" } = request;
   const { commitIndex, snapshot } = parts.raft.state;
   const enough = toIndex(Math.max(index, snapshot.readableIndex));
   if (enough > commitIndex)
-    ticket.atEnd(
-      parts.waiting.commits.add({ index: enough, run: () => answerQuery(parts, request, index, ticket) }),
+    pending.atEnd(
+      parts.waiting.commits.add({ index: enough, run: () => answerQuery(parts, request, index, pending) }),
     );
-  else if (hasTurn || !parts.limiter.mustWait(tenant)) answerNow(parts, request, ticket);
-  else awaitTurn(parts, tenant, ticket, () => answerQuery(parts, request, index, ticket, true));
+  else if (hasTurn || !parts.limiter.mustWait(tenant)) answerNow(parts, request, pending);
+  else awaitTurn(parts, tenant, pending, () => answerQuery(parts, request, index, pending, true));
 }
 
-function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
+function answerNow(parts: MemberParts, request: Asked, pending: PendingRequest): void {
   const { query, tenant = "" } = request;
   parts.limiter.charge(tenant, costMs.request);
   const index = parts.raft.state.commitIndex;
   // The shard is checked as of the same index as the rows: a split may have come while the read waited.
   if (parts.splits.hasMoved(request, index)) {
-    ticket.answer(failure(parts, "moved"));
+    pending.answer(failure(parts, "moved"));
     return;
   }
   const result = parts.replica.result(query, index);
   if (result instanceof BlocksMissing) {
-    awaitBlocks(parts, request, result, ticket);
+    awaitBlocks(parts, request, result, pending);
     return;
   }
   if (result === null) {
-    ticket.answer(failure(parts, "unreadable"));
+    pending.answer(failure(parts, "unreadable"));
     return;
   }
   parts.limiter.charge(tenant, resultCostMs(result));
@@ -106,9 +106,9 @@ function answerNow(parts: MemberParts, request: Asked, ticket: Ticket): void {
     result.kind === "page" && isCrowded(parts, result) ? { ...result, isCrowded: true as const } : result;
   const answer: Answer = { kind: "result", result: marked, index };
   if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
-    awaitTail(parts, request, query, result, ticket, answer);
+    awaitTail(parts, request, query, result, pending, answer);
   } else {
-    ticket.answer(answer);
+    pending.answer(answer);
   }
 }
 
@@ -121,14 +121,19 @@ function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page):
 }
 
 /** Fetches the missing blocks of segments, and then reads again. */
-function awaitBlocks(parts: MemberParts, request: Asked, missing: BlocksMissing, ticket: Ticket): void {
-  ticket.ifLate = () => failure(parts, "archive-unavailable");
+function awaitBlocks(
+  parts: MemberParts,
+  request: Asked,
+  missing: BlocksMissing,
+  pending: PendingRequest,
+): void {
+  pending.ifLate = () => failure(parts, "archive-unavailable");
   parts.replica.fetch(missing, {
     tenant: request.tenant ?? "",
-    isWaiting: () => !ticket.isAnswered,
+    isWaiting: () => !pending.isAnswered,
     done: (isThere, hasPaid) => {
-      if (isThere) answerQuery(parts, request, toIndex(0), ticket, hasPaid);
-      else ticket.answer(ticket.ifLate());
+      if (isThere) answerQuery(parts, request, toIndex(0), pending, hasPaid);
+      else pending.answer(pending.ifLate());
     },
   });
 }
@@ -148,15 +153,15 @@ function awaitTail(
   request: Asked,
   query: PageQuery,
   page: Page,
-  ticket: Ticket,
+  pending: PendingRequest,
   empty: Answer,
 ): void {
   const from = { at: "seq", seq: page.from } as const;
   const again = { ...request, query: { ...query, from, waitMs: Number.POSITIVE_INFINITY } };
-  ticket.ifLate = () => empty;
-  ticket.atEnd(
-    parts.waiting.tails.add({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), ticket) }),
+  pending.ifLate = () => empty;
+  pending.atEnd(
+    parts.waiting.tails.add({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), pending) }),
   );
   if (Number.isFinite(query.waitMs))
-    ticket.atEnd(parts.host.after(query.waitMs, () => ticket.answer(ticket.ifLate())));
+    pending.atEnd(parts.host.after(query.waitMs, () => pending.answer(pending.ifLate())));
 }

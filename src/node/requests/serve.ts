@@ -23,7 +23,7 @@ import {
 } from "./context.ts";
 import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
 import { serveQuery } from "./serve-query.ts";
-import { type Expected, Ticket } from "./waiting.ts";
+import { type Expected, PendingRequest } from "./waiting.ts";
 
 /**
  * Starts the time limit of a request. Call `serve` when its turn comes.
@@ -37,16 +37,16 @@ export function openRequest(
   timeoutMs: number,
   mayHandOn: boolean,
   answer: (answer: Answer) => void,
-): { readonly serve: (waitedMs: number) => void; readonly ticket: Ticket } {
-  const ticket = new Ticket(answer, () => failure(parts, "timeout"));
-  ticket.atEnd(parts.host.after(timeoutMs, () => ticket.answer(ticket.ifLate())));
+): { readonly serve: (waitedMs: number) => void; readonly pending: PendingRequest } {
+  const pending = new PendingRequest(answer, () => failure(parts, "timeout"));
+  pending.atEnd(parts.host.after(timeoutMs, () => pending.answer(pending.ifLate())));
   return {
     serve: (waitedMs) => {
       const seenIndex = parts.raft.state.lastIndex;
-      const context = { ticket, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayHandOn, seenIndex };
-      if (!ticket.isAnswered) serve(parts, request, context);
+      const context = { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayHandOn, seenIndex };
+      if (!pending.isAnswered) serve(parts, request, context);
     },
-    ticket,
+    pending,
   };
 }
 
@@ -75,9 +75,9 @@ export function replyTo(
 
 function serve(parts: MemberParts, request: MemberRequest, context: ServeContext): void {
   const { raft } = parts;
-  const { ticket } = context;
+  const { pending } = context;
   if (request.kind === "leader") {
-    serveLeader(parts, request, ticket);
+    serveLeader(parts, request, pending);
     return;
   }
   if (needsLeader(request)) {
@@ -86,22 +86,22 @@ function serve(parts: MemberParts, request: MemberRequest, context: ServeContext
     parts.detector.needLeader(request.suspects);
   }
   if (request.kind === "query") serveQuery(parts, request, context);
-  else if (raft.state.role.name !== "leader") handOn(parts, request, context, ticket);
+  else if (raft.state.role.name !== "leader") handOn(parts, request, context, pending);
   else lead(parts, request, context);
 }
 
 /** Names the leader. A leader that is pinged begins a read, because that sends each follower a heartbeat. */
-function serveLeader(parts: MemberParts, { suspects }: Carried, ticket: Ticket): void {
+function serveLeader(parts: MemberParts, { suspects }: Carried, pending: PendingRequest): void {
   const { raft, detector } = parts;
   raft.tickForRequest(parts.now());
   if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
     raft.wake(parts.now());
-    confirm(parts, toIndex(0), ticket, () => {});
+    confirm(parts, toIndex(0), pending, () => {});
   }
   detector.needLeader(suspects);
   detector.afterPing(() => {
     const { leader } = raft.state;
-    ticket.answer(
+    pending.answer(
       leader === null || detector.isLeaderLost ? failure(parts, "not-leader") : { kind: "leader", leader },
     );
   });
@@ -111,16 +111,16 @@ function serveLeader(parts: MemberParts, { suspects }: Carried, ticket: Ticket):
 function serveReadIndex(
   parts: MemberParts,
   { asker, mayWrite }: Carried & { readonly mayWrite?: true },
-  ticket: Ticket,
+  pending: PendingRequest,
 ): void {
   const { lastIndex, currentTerm: term } = parts.raft.state;
   const next = toIndex(lastIndex + 1);
-  ticket.ifCommitted = () => ({ index: next, term, answer: { kind: "read-index", index: next } });
+  pending.ifCommitted = () => ({ index: next, term, answer: { kind: "read-index", index: next } });
   confirm(
     parts,
     toIndex(0),
-    ticket,
-    (index) => ticket.answer({ kind: "read-index", index }),
+    pending,
+    (index) => pending.answer({ kind: "read-index", index }),
     asker,
     mayWrite,
   );
@@ -128,7 +128,7 @@ function serveReadIndex(
 
 /** Serves requests that only a leader can serve. */
 function lead(parts: MemberParts, request: LeaderRequest, context: ServeContext): void {
-  const { ticket } = context;
+  const { pending } = context;
   switch (request.kind) {
     case "command":
     case "commands":
@@ -136,17 +136,17 @@ function lead(parts: MemberParts, request: LeaderRequest, context: ServeContext)
       break;
     case "transfer":
       serveJoining(parts);
-      serveTransfer(parts, request.to, ticket);
+      serveTransfer(parts, request.to, pending);
       break;
     case "members":
-      serveMembers(parts, request.change, ticket);
+      serveMembers(parts, request.change, pending);
       break;
     case "split":
       serveJoining(parts);
-      serveSplit(parts, request, ticket);
+      serveSplit(parts, request, pending);
       break;
     case "read-index":
-      serveReadIndex(parts, request, ticket);
+      serveReadIndex(parts, request, pending);
       break;
     default:
       request satisfies never;
@@ -161,48 +161,48 @@ function serveWrite(
   request: Carried & (CommandRequest | CommandsRequest),
   context: ServeContext,
 ): void {
-  const { ticket } = context;
+  const { pending } = context;
   // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.
   const { lastIndex } = parts.raft.state;
   if (parts.splits.hasMoved(request, lastIndex)) {
-    confirm(parts, lastIndex, ticket, () => ticket.answer(failure(parts, "moved")));
+    confirm(parts, lastIndex, pending, () => pending.answer(failure(parts, "moved")));
     return;
   }
   const commands = request.kind === "command" ? [request.command] : request.commands;
   const quotas = parts.quotas.of(request, commands, context.seenIndex);
   const again = (): void => {
-    if (!ticket.isAnswered) serve(parts, request, context);
+    if (!pending.isAnswered) serve(parts, request, context);
     parts.write();
   };
-  if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", ticket, () => parts.enter(again));
-  else if (lacksDate(parts, request, commands)) ticket.answer(failure(parts, "undated"));
+  if (quotas === "counting") awaitTurn(parts, request.tenant ?? "", pending, () => parts.enter(again));
+  else if (lacksDate(parts, request, commands)) pending.answer(failure(parts, "undated"));
   else if (request.kind === "commands") {
-    if (isInOrder(parts, request, ticket)) serveCommands(parts, request, quotas, ticket);
-  } else if (isFirstCopy(parts, request, ticket))
-    serveCommand(parts, request.command, request, quotas, ticket);
+    if (isInOrder(parts, request, pending)) serveCommands(parts, request, quotas, pending);
+  } else if (isFirstCopy(parts, request, pending))
+    serveCommand(parts, request.command, request, quotas, pending);
 }
 
 /** Whether no other copy of a command can have run. Otherwise this one gets its answer here. */
-function isFirstCopy(parts: MemberParts, { id, window }: CommandRequest, ticket: Ticket): boolean {
+function isFirstCopy(parts: MemberParts, { id, window }: CommandRequest, pending: PendingRequest): boolean {
   if (id === undefined) return true;
   const awaitCommit = ({ index, term, answer }: Expected): void =>
-    awaitEntry(parts, index, term, answer, ticket);
+    awaitEntry(parts, index, term, answer, pending);
   if (window === undefined || parts.recent.accepts(window))
-    return parts.recent.isFirstCopy(id, ticket, awaitCommit);
-  ticket.answer(failure(parts, "unknown-window"));
+    return parts.recent.isFirstCopy(id, pending, awaitCommit);
+  pending.answer(failure(parts, "unknown-window"));
   return false;
 }
 
 /** Whether a session's call comes after the one before it. Otherwise it gets its answer here. */
-function isInOrder(parts: MemberParts, { id, after }: CommandsRequest, ticket: Ticket): boolean {
+function isInOrder(parts: MemberParts, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
     serveJoining(parts);
     if (!parts.recent.isInLog(after, parts.raft.state.currentTerm)) {
-      ticket.answer(failure(parts, "out-of-order"));
+      pending.answer(failure(parts, "out-of-order"));
       return false;
     }
   }
-  if (id !== undefined) parts.recent.addCall(id, ticket);
+  if (id !== undefined) parts.recent.addCall(id, pending);
   return true;
 }
 
@@ -225,38 +225,38 @@ const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
 /** Begins a hand-over. The answer says only that it has begun. Whether leadership moves shows in the status. */
-function serveTransfer(parts: MemberParts, to: NodeId, ticket: Ticket): void {
+function serveTransfer(parts: MemberParts, to: NodeId, pending: PendingRequest): void {
   const { raft, placement, host } = parts;
   const begun = to === raft.state.id ? "begun" : placement.handOver(to, "request", parts.now(), host.now());
-  ticket.answer(begun === "begun" ? { kind: "transferring" } : failure(parts, begun));
+  pending.answer(begun === "begun" ? { kind: "transferring" } : failure(parts, begun));
 }
 
 /** Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that first. */
-function serveMembers(parts: MemberParts, change: MembersChange, ticket: Ticket): void {
+function serveMembers(parts: MemberParts, change: MembersChange, pending: PendingRequest): void {
   const begun = parts.raft.changeMembers(change, parts.now());
   const { configuration, configurationIndex, lastIndex } = parts.raft.state;
-  if (begun === "not-leader") ticket.answer(failure(parts, begun));
+  if (begun === "not-leader") pending.answer(failure(parts, begun));
   else if (typeof begun === "string") {
     const refused = { kind: "members-refused", reason: begun, configuration, configurationIndex } as const;
-    confirm(parts, lastIndex, ticket, () => ticket.answer(refused));
+    confirm(parts, lastIndex, pending, () => pending.answer(refused));
   } else {
     const answer = { kind: "members", configuration, configurationIndex } as const;
-    awaitEntry(parts, begun.index, begun.term, answer, ticket);
+    awaitEntry(parts, begun.index, begun.term, answer, pending);
   }
 }
 
 /** Plans or cancels a split. The other steps follow by themselves. */
-function serveSplit(parts: MemberParts, { cancel }: SplitRequest, ticket: Ticket): void {
+function serveSplit(parts: MemberParts, { cancel }: SplitRequest, pending: PendingRequest): void {
   const { splitter, raft } = parts;
   const before = raft.state.lastIndex;
   const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel);
   const { lastIndex, currentTerm } = raft.state;
   if (at === "not-leader") {
-    ticket.answer(failure(parts, at));
+    pending.answer(failure(parts, at));
     return;
   }
   const answer: Answer =
     typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
-  if (lastIndex > before) awaitEntry(parts, lastIndex, currentTerm, answer, ticket);
-  else confirm(parts, lastIndex, ticket, () => ticket.answer(answer));
+  if (lastIndex > before) awaitEntry(parts, lastIndex, currentTerm, answer, pending);
+  else confirm(parts, lastIndex, pending, () => pending.answer(answer));
 }

@@ -23,7 +23,7 @@ interface TailWait {
 /** A follower waits for the answer to a request that it has forwarded. */
 interface FollowerWait {
   readonly follower: NodeId;
-  readonly ticket: Ticket;
+  readonly pending: PendingRequest;
   readonly give: (answer: Answer) => void;
 }
 
@@ -54,7 +54,7 @@ export class Waiting {
   /** Gives a provisional answer as soon as the follower can commit by itself. The request stays open here until its real answer. */
   forFollower(wait: FollowerWait): void {
     this.#followers.add(wait);
-    wait.ticket.atEnd(() => this.#followers.delete(wait));
+    wait.pending.atEnd(() => this.#followers.delete(wait));
   }
 
   /** Reads that no majority has confirmed. Their requests may be over. */
@@ -79,7 +79,7 @@ export class Waiting {
 
   #answerEarly(wait: FollowerWait): void {
     const { raft } = this.#parts;
-    const expected = wait.ticket.ifCommitted();
+    const expected = wait.pending.ifCommitted();
     if (expected?.term !== raft.state.currentTerm) return;
     const { index, answer } = expected;
     const durable = raft.delegateCommit(wait.follower, index);
@@ -143,7 +143,7 @@ export interface Expected {
 const notKnown = (): null => null;
 
 /** One request under way: answered exactly once, in time or by its deadline. */
-export class Ticket {
+export class PendingRequest {
   /** The answer if the request's time runs out now. */
   ifLate: () => Answer;
   /** Null: the answer depends on more than one commit. */

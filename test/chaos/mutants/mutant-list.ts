@@ -18,8 +18,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an append is answered before it is committed",
     file: "src/node/requests/serve-command.ts",
-    original: "awaitEntry(parts, index, term, toAnswer(of(whole)), caller.ticket);",
-    fault: "caller.ticket.answer(toAnswer(of(whole)));",
+    original: "awaitEntry(parts, index, term, toAnswer(of(whole)), caller.pending);",
+    fault: "caller.pending.answer(toAnswer(of(whole)));",
   },
   {
     name: "a producer's retry is stored again",

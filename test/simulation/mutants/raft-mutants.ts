@@ -94,8 +94,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a refusal does not confirm leadership",
     file: "src/node/requests/serve-command.ts",
-    original: "confirm(parts, lastIndex, ticket, () => ticket.answer(answer));",
-    fault: "ticket.answer(answer);",
+    original: "confirm(parts, lastIndex, pending, () => pending.answer(answer));",
+    fault: "pending.answer(answer);",
   },
   {
     name: "a leader counts its own copy before it is durable",

@@ -14,7 +14,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "hedging: both copies of an append are stored",
     file: "src/node/requests/serve.ts",
-    original: "parts.recent.isFirstCopy(id, ticket, awaitCommit)",
+    original: "parts.recent.isFirstCopy(id, pending, awaitCommit)",
     fault: "true",
     seed: 5,
   },
