@@ -28,7 +28,7 @@ import { Load, requestCostMs } from "./requests/load.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { openRequest, replyTo } from "./requests/serve.ts";
-import { serveJoining } from "./requests/serve-command.ts";
+import { serveCoalesced } from "./requests/serve-command.ts";
 import { withConsistency } from "./requests/serve-query.ts";
 import { type PendingRequest, Readers, Waiting } from "./requests/waiting.ts";
 import { Growth } from "./splits/growth.ts";
@@ -163,7 +163,7 @@ export class Member {
       detector: new FailureDetector({ ...node, counters: this.counters, write }, options.pingMs),
       recent: new RecentRequests(),
       writesForReads: options.writesForReads,
-      joining: [],
+      coalescing: [],
       write,
     };
     this.readers = new Readers({ ...this.#parts, load: this.#load }, options.electionTimeoutMs);
@@ -203,7 +203,7 @@ export class Member {
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
     this.#enter(() => {
       // After a message this node may not lead any more.
-      serveJoining(this.#parts);
+      serveCoalesced(this.#parts);
       this.#outbox.addReply(reply);
       this.readers.report(messages);
       this.raft.reportStorage(this.#storageLimit.bytes);
@@ -253,10 +253,10 @@ export class Member {
       if (request.asker) this.#waiting.forFollower({ follower: request.asker.id, pending, give: reply });
       measured.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
       admitted.served();
-      const { length } = this.#parts.joining;
+      const { length } = this.#parts.coalescing;
       serve(waitedMs);
       // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one row together.
-      if (this.#parts.joining.length <= length) this.#take(null);
+      if (this.#parts.coalescing.length <= length) this.#take(null);
     });
     return () => pending.answer(pending.ifLate());
   }
@@ -287,7 +287,7 @@ export class Member {
   alarm(): void {
     this.counters.alarms += 1;
     this.#inputs.push(() => {
-      serveJoining(this.#parts);
+      serveCoalesced(this.#parts);
       this.raft.tick(this.now());
       this.#take(null);
       this.#storageLimit.alarm();
@@ -408,7 +408,7 @@ export class Member {
     const { sleepState } = this.raft.state;
     if (this.#storageLimit.isExhausted) this.#storageLimit.review(this.now());
     for (const input of inputs) input();
-    serveJoining(this.#parts);
+    serveCoalesced(this.#parts);
     this.splitter.review(false);
     if (this.#waiting.unconfirmed > 0) {
       this.raft.writeForReads();

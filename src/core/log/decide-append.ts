@@ -270,16 +270,16 @@ function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Alt
   return { kind: "altered", tail: tail.seq, state: { ...incarnation.state, ...change }, duplicate: false };
 }
 
-/** The most bytes of a joint append. It stays small, because a reader gets whole batches. */
-const jointBytesMax = 65_536;
+/** The most bytes of a coalesced append. It stays small, because a reader gets whole batches. */
+const coalescedBytesMax = 65_536;
 
-/** The options that keep an append from joining others. They include every new option, unless it is excluded here. */
+/** The options that keep an append from being coalesced with others. They include every new option, unless it is excluded here. */
 const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
   (key) => key !== "contentType",
 );
 
 /** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
-export const canJoin = (command: AppendCommand): boolean =>
+export const canCoalesce = (command: AppendCommand): boolean =>
   conditions.every((key) => command[key] === plainAppend[key]);
 
 /** Anything that carries an append command. */
@@ -288,38 +288,38 @@ interface OfAppend {
 }
 
 /** Appends that share an entry, in their order. */
-type Joint<T extends OfAppend> = readonly [T, ...T[]];
+type Group<T extends OfAppend> = readonly [T, ...T[]];
 
-/** Divides appends that can join into joints, each of which fits into one entry. Within a log they keep their order. */
-export function jointsOf<T extends OfAppend>(appends: readonly T[]): readonly Joint<T>[] {
-  const joints: [T, ...T[]][] = [];
-  const newest = new Map<string, { readonly joint: T[]; count: number; bytes: number }>();
+/** Group commit: divides appends that can be coalesced into groups, each of which fits into one entry. Within a log they keep their order. */
+export function groupsOf<T extends OfAppend>(appends: readonly T[]): readonly Group<T>[] {
+  const groups: [T, ...T[]][] = [];
+  const newest = new Map<string, { readonly group: T[]; count: number; bytes: number }>();
   for (const append of appends) {
     const { name, contentType, count, records } = append.command;
     const open = newest.get(name);
-    const isOfType = open?.joint[0]?.command.contentType === contentType;
+    const isOfType = open?.group[0]?.command.contentType === contentType;
     const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
-    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= jointBytesMax) {
-      open.joint.push(append);
+    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= coalescedBytesMax) {
+      open.group.push(append);
       open.count = countSum;
       open.bytes = bytesSum;
     } else {
-      const joint: [T] = [append];
-      joints.push(joint);
-      newest.set(name, { joint, count, bytes: records.length });
+      const group: [T] = [append];
+      groups.push(group);
+      newest.set(name, { group, count, bytes: records.length });
     }
   }
-  return joints;
+  return groups;
 }
 
-/** One append with the records of the whole joint. */
-export function joined(joint: Joint<OfAppend>): AppendCommand {
-  const [{ command }] = joint;
-  if (joint.length === 1) return command;
-  return { ...command, ...joinBatches(joint.map((append) => append.command.records)) };
+/** One append with the records of the whole group. */
+export function coalesce(group: Group<OfAppend>): AppendCommand {
+  const [{ command }] = group;
+  if (group.length === 1) return command;
+  return { ...command, ...joinBatches(group.map((append) => append.command.records)) };
 }
 
-/** The outcome for the append whose `count` records begin at `offset` in its joint. */
+/** The outcome for the append whose `count` records begin at `offset` in its group. */
 export function partOf(outcome: Outcome, offset: number, count: number): Outcome {
   if (outcome.kind !== "appended") return outcome;
   const start = toSeq(outcome.start + offset);

@@ -39,7 +39,7 @@ export interface ServeContext {
 }
 
 /** An append that waits for others, to share an entry with them. */
-interface JoiningAppend {
+interface CoalescingAppend {
   readonly command: AppendCommand;
   readonly caller: Caller;
 }
@@ -74,7 +74,7 @@ export interface MemberParts extends NodeParts {
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: RecentLogs;
   /** The appends of the current cycle that are not decided yet. */
-  readonly joining: JoiningAppend[];
+  readonly coalescing: CoalescingAppend[];
   /** Writes what consensus asks for, so that it can continue. */
   readonly write: () => void;
 }

@@ -1,5 +1,5 @@
 import { decide, isOvertaken } from "../../core/log/decide.ts";
-import { canJoin, joined, jointsOf, partOf } from "../../core/log/decide-append.ts";
+import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-append.ts";
 import type { Proposal } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
 import { formatOf } from "../../core/log/format-of.ts";
@@ -29,7 +29,7 @@ interface Recipient {
 }
 
 /**
- * Serves a command. An append that can join others waits for the rest of its cycle. Any other command is decided after the
+ * Serves a command. An append that can be coalesced waits for the rest of its cycle. Any other command is decided after the
  * waiting appends. Returns the refusal or failure, if that is known at once.
  */
 export function serveCommand(
@@ -43,32 +43,32 @@ export function serveCommand(
   const now = parts.host.now();
   const began = beganAt ?? now;
   // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
-  // So does one that creates its log: the others of a joint may have no right to do that.
+  // So does one that creates its log: the appends coalesced with it may have no right to do that.
   if (
     command.kind === "append" &&
     quotas.length === 0 &&
-    canJoin(command) &&
+    canCoalesce(command) &&
     !autoCreates(command, parts.logs) &&
     !isOvertaken(command, parts.logs, now, began)
   ) {
-    parts.joining.push({ command, caller });
+    parts.coalescing.push({ command, caller });
     return null;
   }
-  serveJoining(parts);
+  serveCoalesced(parts);
   return serveAs(parts, command, [{ caller, of: (outcome) => outcome }], began);
 }
 
 /** Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each node. */
-export function serveJoining(parts: MemberParts): void {
-  if (parts.joining.length === 0) return;
-  for (const appends of jointsOf(parts.joining.splice(0))) {
+export function serveCoalesced(parts: MemberParts): void {
+  if (parts.coalescing.length === 0) return;
+  for (const appends of groupsOf(parts.coalescing.splice(0))) {
     let next = 0;
     const recipients = appends.map(({ command: { count }, caller }): Recipient => {
       const offset = next;
       next += count;
       return { caller, of: (outcome) => partOf(outcome, offset, count) };
     });
-    serveAs(parts, joined(appends), recipients);
+    serveAs(parts, coalesce(appends), recipients);
   }
 }
 

@@ -21,7 +21,7 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
-import { serveCommand, serveCommands, serveJoining } from "./serve-command.ts";
+import { serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
 import { serveQuery } from "./serve-query.ts";
 import { type Expected, PendingRequest } from "./waiting.ts";
 
@@ -135,14 +135,14 @@ function lead(parts: MemberParts, request: LeaderRequest, context: ServeContext)
       serveWrite(parts, request, context);
       break;
     case "transfer":
-      serveJoining(parts);
+      serveCoalesced(parts);
       serveTransfer(parts, request.to, pending);
       break;
     case "members":
       serveMembers(parts, request.change, pending);
       break;
     case "split":
-      serveJoining(parts);
+      serveCoalesced(parts);
       serveSplit(parts, request, pending);
       break;
     case "read-index":
@@ -196,7 +196,7 @@ function isFirstCopy(parts: MemberParts, { id, window }: CommandRequest, pending
 /** Whether a session's call comes after the one before it. Otherwise it gets its answer here. */
 function isInOrder(parts: MemberParts, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
-    serveJoining(parts);
+    serveCoalesced(parts);
     if (!parts.recent.isInLog(after, parts.raft.state.currentTerm)) {
       pending.answer(failure(parts, "out-of-order"));
       return false;

@@ -200,7 +200,7 @@ export const logMutants: readonly Mutant[] = [
     fault: "return position",
   },
   {
-    name: "an append in a joint entry is acknowledged at the position of the first",
+    name: "an append in a coalesced entry is acknowledged at the position of the first",
     file: "src/core/log/decide-append.ts",
     original: "const start = toSeq(outcome.start + offset);",
     fault: "const start = toSeq(outcome.start);",
@@ -234,7 +234,7 @@ export const logMutants: readonly Mutant[] = [
     name: "an append overtakes the one before it",
     suits: isLively,
     file: "src/node/requests/serve-command.ts",
-    original: "  serveJoining(parts);\n  return serveAs(parts, command,",
+    original: "  serveCoalesced(parts);\n  return serveAs(parts, command,",
     fault: "  return serveAs(parts, command,",
   },
   {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { canJoin, joined, jointsOf, partOf } from "../../../src/core/log/decide-append.ts";
+import { canCoalesce, coalesce, groupsOf, partOf } from "../../../src/core/log/decide-append.ts";
 import { BATCH_RECORDS_MAX } from "../../../src/core/log/limits.ts";
 import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
@@ -29,17 +29,17 @@ describe("appends that share entries", () => {
   it("keep their order within a log, and stay within the limits of a batch", () => {
     fc.assert(
       fc.property(anyAppends, (appends) => {
-        const joints = jointsOf(appends);
+        const groups = groupsOf(appends);
         for (const name of ["a", "b"]) {
           const ofLog = <T extends { command: { name: string } }>(all: readonly T[]): readonly T[] =>
             all.filter(({ command }) => command.name === name);
-          expect(ofLog(joints.flat())).toEqual(ofLog(appends));
+          expect(ofLog(groups.flat())).toEqual(ofLog(appends));
         }
-        for (const joint of joints) {
-          const { count, records, name, contentType } = joined(joint);
+        for (const group of groups) {
+          const { count, records, name, contentType } = coalesce(group);
           expect(count).toBeLessThanOrEqual(BATCH_RECORDS_MAX);
           expect(decodeRecords(records)).toHaveLength(count);
-          for (const { command } of joint) expect(command).toMatchObject({ name, contentType });
+          for (const { command } of group) expect(command).toMatchObject({ name, contentType });
         }
       }),
     );
@@ -63,7 +63,7 @@ describe("appends that share entries", () => {
     { closes: true },
   ])("have no conditions, unlike one with %j", (condition) => {
     const { command } = append("a", 0, 1, null);
-    expect(canJoin(command)).toBe(true);
-    expect(canJoin({ ...command, ...condition })).toBe(false);
+    expect(canCoalesce(command)).toBe(true);
+    expect(canCoalesce({ ...command, ...condition })).toBe(false);
   });
 });
