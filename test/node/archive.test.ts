@@ -24,7 +24,7 @@ class Archived {
   readonly leader: Leader;
 
   constructor(commands: readonly Command[], archiving: ArchiveOptions = archive) {
-    this.leader = new Leader([1], this.bucket, { ...plainOptions, tailEntries: 1, archive: archiving });
+    this.leader = new Leader([1], this.bucket, { ...plainOptions, trailingEntries: 1, archive: archiving });
     for (const command of commands) this.do(command);
   }
 

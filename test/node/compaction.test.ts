@@ -21,7 +21,7 @@ import {
 } from "./storage/fixture.ts";
 import { memoryStorage } from "./storage/node-database.ts";
 
-const options = { ...leaderOptions, tailEntries: 3, obsoleteRowsMax: 2 };
+const options = { ...leaderOptions, trailingEntries: 3, obsoleteRowsMax: 2 };
 
 const ask = (kind: "create" | "delete"): Request => ({
   kind: "command",
@@ -36,7 +36,7 @@ function started(id: number, size: number): { host: FakeHost; node: Node } {
 }
 
 describe("a node compacts its log", () => {
-  it("to a bounded tail, and removes a bounded number of obsolete rows with each input", () => {
+  it("to a few trailing entries, and removes a bounded number of obsolete rows with each input", () => {
     const { host, node } = started(1, 1);
     const rows = (): number => host.storage.rows(toIndex(1), everything, 1_000_000, 1_000).length;
     const input = (run: () => void): void => {
@@ -48,7 +48,7 @@ describe("a node compacts its log", () => {
       input(() => node.request(request, 5_000, true, () => {}));
       for (let done = host.syncs.shift(); done !== undefined; done = host.syncs.shift()) input(done);
       const { commitIndex = 0, snapshotIndex = 0 } = node.status() ?? {};
-      expect(commitIndex - snapshotIndex).toBeLessThanOrEqual(2 * options.tailEntries);
+      expect(commitIndex - snapshotIndex).toBeLessThanOrEqual(2 * options.trailingEntries);
     };
     host.pass(1_000);
     node.alarm();
@@ -65,7 +65,7 @@ describe("a node compacts its log", () => {
 
 it("a node compacts its log by its bytes too, where its entries are large", () => {
   const host = new FakeHost();
-  const node = host.bootstrap(1, ["weur"], { ...leaderOptions, tailBytes: 1_000 });
+  const node = host.bootstrap(1, ["weur"], { ...leaderOptions, trailingBytes: 1_000 });
   host.pass(1_000);
   node.alarm();
   host.flush();
@@ -97,9 +97,9 @@ it.each([
   expect(leader.node.measures?.storageObsoleteBytes).toBe(0);
 });
 
-it("one committed entry stays, though it is larger than the tail may be", () => {
+it("one committed entry stays, though it is larger than the trailing entries may be", () => {
   const { host } = started(1, 1);
-  const small = new Node(host, { ...options, tailEntries: 1_000, tailBytes: 100 });
+  const small = new Node(host, { ...options, trailingEntries: 1_000, trailingBytes: 100 });
   host.pass(1_000);
   small.alarm();
   host.flush();

@@ -12,7 +12,13 @@ import { appendTo, forkOf } from "./storage/fixture.ts";
 import { Trio } from "./trio.ts";
 
 /** A node that lags behind soon gets a snapshot, and obsolete rows are removed bit by bit. */
-const compacting = { ...options, requestsMax: 1_000, readersMax: 1_000, tailEntries: 3, obsoleteRowsMax: 5 };
+const compacting = {
+  ...options,
+  requestsMax: 1_000,
+  readersMax: 1_000,
+  trailingEntries: 3,
+  obsoleteRowsMax: 5,
+};
 const tailOptions = {
   pageRecords: 3,
   pageBytes: 100,

@@ -8,10 +8,10 @@ import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
-const { tailEntries, tailBytes, uncommittedBytesMax, obsoleteRowsMax } = optionsFrom({});
-const options = { ...leaderOptions, tailEntries, tailBytes, uncommittedBytesMax, obsoleteRowsMax };
+const { trailingEntries, trailingBytes, uncommittedBytesMax, obsoleteRowsMax } = optionsFrom({});
+const options = { ...leaderOptions, trailingEntries, trailingBytes, uncommittedBytesMax, obsoleteRowsMax };
 
-/** A node with the tail of a deployed one, and a log of 1,000 records. */
+/** A node with the trailing entries of a deployed one, and a log of 1,000 records. */
 class Restarting extends Leader {
   constructor() {
     super([1], null, options);

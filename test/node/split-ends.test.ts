@@ -64,7 +64,7 @@ describe("no member denies a split that has happened, because a salvage may have
   }
 
   test("if the old leader has answered only a heartbeat of the next one", () => {
-    const fleet = filled({ ...options, tailEntries: 100 });
+    const fleet = filled({ ...options, trailingEntries: 100 });
     cutOff(fleet, ...newNodes);
     fleet.ask("main/1", { kind: "split" });
     fleet.pass(200);

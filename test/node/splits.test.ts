@@ -85,7 +85,7 @@ describe("a split", () => {
   });
 
   test("is named by a node that has started again and knows no commit index", () => {
-    const fleet = filled({ ...options, tailEntries: 1_000 });
+    const fleet = filled({ ...options, trailingEntries: 1_000 });
     split(fleet);
     fleet.passes = () => false;
     const restarted = new Node(fleet.host("main/2"), options);

@@ -9,7 +9,7 @@ import { Fleet } from "./fleet.ts";
 import { options as plain } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
-export const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, tailEntries: 2 };
+export const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, trailingEntries: 2 };
 const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
 export const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
 export const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);

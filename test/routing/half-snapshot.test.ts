@@ -101,7 +101,7 @@ test("such a leader keeps the log's segments while a new member has only that sn
 });
 
 test("a node with half of a snapshot removes the records of a log that was deleted before that half ends", async () => {
-  nodes = new FleetNodes({ sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, tailBytes: 8_000 });
+  nodes = new FleetNodes({ sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, trailingBytes: 8_000 });
   api = nodes.isolate();
   const { fleet, down } = nodes;
   for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
@@ -113,7 +113,7 @@ test("a node with half of a snapshot removes the records of a log that was delet
   fleet.pass(15_000);
   for (let seq = 0; seq < 40; seq += 1) {
     await api.appendRecords("other", { data: ".".repeat(500) });
-    // A restarted node counts its tail anew, so it compacts later.
+    // A restarted node counts its trailing entries anew, so it compacts later.
     if (seq === 20) fleet.restart("main/2");
   }
   fleet.pass(50);

@@ -141,7 +141,7 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
 
 it("a list of metadata entries does not read those that were removed long ago", () =>
   inObject(({ storage }) => {
-    const cluster = new Metered(storage, { tailEntries: 10 });
+    const cluster = new Metered(storage, { trailingEntries: 10 });
     const set = (key: string, value: Uint8Array | null): Command => ({
       kind: "metadata",
       name,

@@ -30,7 +30,7 @@ export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): vo
 
 /**
  * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does, because a compaction costs
- * writes, and drops the tail that slow followers need.
+ * writes, and drops the trailing entries that slow followers need.
  */
 const obsoleteBytesMax = 262_144;
 

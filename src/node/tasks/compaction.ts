@@ -10,15 +10,15 @@ import type { Storage } from "../storage/contract.ts";
 const lookEveryMs = 10_000;
 
 /**
- * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded tail of
- * entries for slow followers, unless that tail has trimmed or deleted records, or has replaced many bytes of states and metadata.
+ * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded number of trailing
+ * entries for slow followers, unless they have trimmed or deleted records, or have replaced many bytes of states and metadata.
  */
 export class Compaction {
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #splits: Splits;
   readonly #options: NodeOptions;
-  readonly #tail: Tail;
+  readonly #trailing: TrailingEntries;
   /** The index up to which no obsolete rows are left. */
   #cleanTo = toIndex(0);
   /** The last entry that made rows obsolete, as of the last check. */
@@ -30,17 +30,17 @@ export class Compaction {
     this.#raft = raft;
     this.#storage = storage;
     this.#options = options;
-    this.#tail = new Tail(options.tailBytes);
+    this.#trailing = new TrailingEntries(options.trailingBytes);
   }
 
   /** Called with each write. */
   written(persist: Persist): void {
-    this.#tail.written(persist);
+    this.#trailing.written(persist);
   }
 
   /**
    * Checks for obsolete rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
-   * is almost full, so no tail is kept for slow followers.
+   * is almost full, so no entries are kept for slow followers.
    */
   look(now: number, atOnce: boolean, isShort: boolean): void {
     const { snapshot, lastIndex, sleepState } = this.#raft.state;
@@ -60,27 +60,27 @@ export class Compaction {
     return this.#freeing === this.#raft.state.lastIndex;
   }
 
-  /** Lets consensus compact the entries before the tail. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
+  /** Lets consensus compact the entries before the trailing ones. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
   advance(): void {
     const { snapshot, commitIndex } = this.#raft.state;
-    const index = this.#tailStart(commitIndex);
+    const index = this.#trailingStart(commitIndex);
     if (index <= snapshot.index) return;
     this.#raft.compact(index);
-    this.#tail.forget(index);
+    this.#trailing.forget(index);
   }
 
   /**
-   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows obsolete. Also, a tail
-   * that has grown to twice its limit, in entries or in bytes, is cut back to the limit. One committed entry always stays,
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows obsolete. Also, trailing entries
+   * that have grown to twice their limit, in number or in bytes, are cut back to the limit. One committed entry always stays,
    * however large, because a restarted node learns from it what is committed. Until a split is released, its new
    * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
    */
-  #tailStart(commitIndex: Index): Index {
+  #trailingStart(commitIndex: Index): Index {
     const { snapshot } = this.#raft.state;
-    const { tailEntries, tailBytes } = this.#options;
-    const isLong = commitIndex - snapshot.index > 2 * tailEntries;
-    const byEntries = isLong ? commitIndex - tailEntries : 0;
-    const byBytes = this.#tail.bytes > 2 * tailBytes ? this.#tail.before(tailBytes) : 0;
+    const { trailingEntries, trailingBytes } = this.#options;
+    const isLong = commitIndex - snapshot.index > 2 * trailingEntries;
+    const byEntries = isLong ? commitIndex - trailingEntries : 0;
+    const byBytes = this.#trailing.bytes > 2 * trailingBytes ? this.#trailing.before(trailingBytes) : 0;
     const held = this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex;
     return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
   }
@@ -88,7 +88,7 @@ export class Compaction {
   /** Whether the node may sleep: even with the whole log committed, nothing would be left to compact or to remove. */
   get isDone(): boolean {
     const { snapshot, lastIndex } = this.#raft.state;
-    return this.isClean && this.#tailStart(lastIndex) <= snapshot.index;
+    return this.isClean && this.#trailingStart(lastIndex) <= snapshot.index;
   }
 
   /** Removes some obsolete rows. False: there were none. */
@@ -109,14 +109,14 @@ export class Compaction {
   }
 }
 
-/** The number of parts in which the tail is measured. The tail is cut only between two parts. */
+/** The number of parts in which the trailing entries are measured. They are cut only between two parts. */
 const parts = 8;
 
 /**
  * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
  * That is enough to bound the garbage between two checks: the first check of an instance finds all earlier garbage in the rows.
  */
-export class Tail {
+export class TrailingEntries {
   readonly #partBytes: number;
   /** The last entry and the bytes of each whole part, oldest first. */
   #checkpoints: { readonly index: Index; readonly bytes: number }[] = [];

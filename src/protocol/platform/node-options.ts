@@ -52,10 +52,10 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly readersMax: number;
   /** The part of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`. */
   readonly tenantQuota: number;
-  /** How many committed entries are kept for slow followers. The tail grows to twice that before it is cut. */
-  readonly tailEntries: number;
+  /** How many committed entries are kept for slow followers. They grow to twice that before they are cut. */
+  readonly trailingEntries: number;
   /** The same bound in bytes. */
-  readonly tailBytes: number;
+  readonly trailingBytes: number;
   /** The most obsolete rows that one cycle checks or removes. */
   readonly obsoleteRowsMax: number;
   /** How large the storage of a node can get, including a reserve that records don't use. */
@@ -103,8 +103,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     inflightMax: 8,
     appendBytesMax: 524_288,
     uncommittedBytesMax: 16_777_216,
-    tailEntries: 10_000,
-    tailBytes: 67_108_864,
+    trailingEntries: 10_000,
+    trailingBytes: 67_108_864,
     obsoleteRowsMax: 250,
     storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
     requestsMax: 4_096,

@@ -25,7 +25,7 @@ class Scene extends FleetNodes {
   readonly bucket: MemoryBucket;
 
   constructor(others: Partial<NodeOptions> = {}, bucket = new MemoryBucket()) {
-    super({ tailEntries: 2, ...others }, bucket);
+    super({ trailingEntries: 2, ...others }, bucket);
     this.bucket = bucket;
   }
 

@@ -8,7 +8,7 @@ import { options as plain } from "../../node/leader.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { Harness } from "../../worker/api/harness.ts";
 
-const options: NodeOptions = { ...plain, sleepAfterMs: 200, requestsMax: 1_000, tailEntries: 2 };
+const options: NodeOptions = { ...plain, sleepAfterMs: 200, requestsMax: 1_000, trailingEntries: 2 };
 
 /** The API over whole nodes that can split, with one archive. A page of a backup has three rows. */
 export class Splitting {

@@ -57,7 +57,7 @@ describe("an append that may create its log", () => {
     const fence: Command = { kind: "fence", name: "a", token: "t" };
     for (const command of [first({ producer }), fence, { kind: "trim", name: "a", before: 1 } as const]) {
       run(storage, [command]);
-      play(storage, { kind: "compact", tail: 0 });
+      play(storage, { kind: "compact", trailing: 0 });
       storage.collectGarbage(100);
       expect(decide(first({ producer }), storage.view(everything), 2_000)).toMatchObject({
         outcome: { start: 0, duplicate: true },

@@ -26,7 +26,7 @@ export type Step =
   | { readonly kind: "change"; readonly command: Command }
   | { readonly kind: "noop" }
   /** Compacts all but this many of the last entries. */
-  | { readonly kind: "compact"; readonly tail: number }
+  | { readonly kind: "compact"; readonly trailing: number }
   | { readonly kind: "collect garbage"; readonly rowsMax: number }
   /** A snapshot that ends this far after the log, with or without a new incarnation of a log in it. */
   | { readonly kind: "install"; readonly distance: number; readonly hasRow: boolean }
@@ -103,7 +103,7 @@ const single: fc.Arbitrary<Step> = fc.oneof(
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("noop", "wake") }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("sleep"), round: fc.integer({ min: 0, max: 9 }) }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact"), tail: fc.nat(4) }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact"), trailing: fc.nat(4) }) },
   {
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant("collect garbage"), rowsMax: fc.constantFrom(1, 3, 100) }),
@@ -205,7 +205,7 @@ function persistOf(storage: Storage, step: Written): Persist {
     case "truncate":
       return persist({ truncateFrom: toIndex(Math.max(snapshotIndex(storage) + 1, next - step.entries)) });
     case "compact":
-      return compacting(storage, toIndex(next - 1 - step.tail));
+      return compacting(storage, toIndex(next - 1 - step.trailing));
     case "install": {
       const metadata = { index: toIndex(next - 1 + step.distance), term, readableIndex: toIndex(next) };
       const name = `made at ${next}`;

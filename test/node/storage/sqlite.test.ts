@@ -146,9 +146,9 @@ describe("any writes", () => {
 describe("obsolete rows", () => {
   it("can't be read by any query, whatever was written before", () => {
     fc.assert(
-      fc.property(anyLogSteps, fc.nat(3), (steps, tail) => {
+      fc.property(anyLogSteps, fc.nat(3), (steps, trailing) => {
         const { storage } = played(steps);
-        play(storage, { kind: "compact", tail });
+        play(storage, { kind: "compact", trailing });
         const before = readable(storage);
         play(storage, { kind: "collect garbage", rowsMax: 1_000 });
         expect(readable(storage)).toEqual(before);

@@ -52,7 +52,7 @@ export class Finale {
     const deadline = this.#probe("probe", machines) + this.#archivingMs();
     this.#until(deadline, "equal logs, and rest", () => this.#isSettled());
     this.#hearSoon();
-    const compactsSoon = world.plan.options.tailEntries <= 3 && world.plan.clients.fillers === 0;
+    const compactsSoon = world.plan.options.trailingEntries <= 3 && world.plan.clients.fillers === 0;
     if (compactsSoon && world.random.chance(0.2)) this.#straggle();
     this.#tidyUp();
     const members = this.#members();

@@ -28,7 +28,7 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
     for (let i = 0; i < count; i++)
       commit({ kind: "metadata", name, key: String(i), value: Uint8Array.of(i), expectedVersion: null });
   };
-  const compact = (): void => write(filler, 2 * world.plan.options.tailEntries + 2);
+  const compact = (): void => write(filler, 2 * world.plan.options.trailingEntries + 2);
   const catchUp = (index: number): void => {
     network.joinAll();
     until(() => (straggler.status?.commitIndex ?? 0) >= index);

@@ -152,7 +152,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "what a snapshot left without a state stays",
-    suits: ({ nodes, options }) => nodes > 1 && options.tailEntries <= 3 && options.appendBytesMax === 1,
+    suits: ({ nodes, options }) => nodes > 1 && options.trailingEntries <= 3 && options.appendBytesMax === 1,
     file: "src/node/storage/garbage.ts",
     original: "      room -= removeStrays(rows, room);\n",
     fault: "",
@@ -239,7 +239,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "readers that wait hear nothing of what a snapshot brings",
-    suits: ({ nodes, options }) => nodes > 1 && options.tailEntries <= 3 && options.appendBytesMax === 1,
+    suits: ({ nodes, options }) => nodes > 1 && options.trailingEntries <= 3 && options.appendBytesMax === 1,
     file: "src/node/requests/waiting.ts",
     original: "const logs = isAny ? null :",
     fault: "const logs = isAny ? [] :",

@@ -23,7 +23,10 @@ export const hasForks = (plan: Plan): boolean => isLively(plan) && plan.clients.
 
 /** Whether nodes get snapshots, in many chunks. */
 export const hasSnapshots = (plan: Plan): boolean =>
-  isLively(plan) && plan.nodes > 1 && plan.options.tailEntries <= 10 && plan.options.appendBytesMax <= 300;
+  isLively(plan) &&
+  plan.nodes > 1 &&
+  plan.options.trailingEntries <= 10 &&
+  plan.options.appendBytesMax <= 300;
 
 export const hasSegments = (plan: Plan): boolean =>
   isLively(plan) && plan.options.archive.rule.afterBytes === 1 && plan.options.archive.segmentBytes === 1;

@@ -108,7 +108,7 @@ export class Machine implements Host {
     return this.status?.phase === "prepared" && this.status.isRemoved === true;
   }
 
-  /** Whether it keeps a shorter tail than its peers, as a node of another release may. */
+  /** Whether it keeps fewer trailing entries than its peers, as a node of another release may. */
   get compactsEarly(): boolean {
     return this.#world.plan.hasRelays && this.id % 3 === 1;
   }
@@ -315,7 +315,7 @@ export class Machine implements Host {
     try {
       if (this.#node === null) this.#nodeAlarm = this.#loadAlarm();
       const { options } = this.#world.plan;
-      this.#node ??= new Node(this, this.compactsEarly ? { ...options, tailEntries: 1 } : options);
+      this.#node ??= new Node(this, this.compactsEarly ? { ...options, trailingEntries: 1 } : options);
       input(this.#node);
       this.status = this.#node.status();
       require(this.hasDecayed || this.status?.damage === undefined, "sound nodes stay", () =>

@@ -29,7 +29,7 @@ export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
   const regions = ["weur", "enam", "apac"];
   if (new Random(seed ^ 0x4e47).chance(1 / 12)) {
-    const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, tailEntries: 10_000 };
+    const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, trailingEntries: 10_000 };
     return { ...plan, hasRelays: true, nodes: regions.length, regions, options };
   }
   return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
@@ -82,7 +82,7 @@ function drawOptions(options: NodeOptions, cause: SplitPlan["cause"], random: Ra
     inflightMax: random.pick([2, 8]),
     requestsMax: 1_000,
     readersMax: 1_000,
-    tailEntries: random.pick([1, 3, 10, 10_000]),
+    trailingEntries: random.pick([1, 3, 10, 10_000]),
     storageBytesMax: cause === "storage" ? 320_000 : Number.MAX_SAFE_INTEGER,
     split: {
       shardsMax: cause === "hand" ? 1 : 4,

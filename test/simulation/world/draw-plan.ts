@@ -20,7 +20,7 @@ export function drawPlan(seed: number): Plan {
     regions: Array.from({ length: nodes }, () => random.pick(regions)),
     options: {
       ...drawOptions(random, electionTimeoutMs),
-      ...drawTail(random),
+      ...drawTrailing(random),
       ...endless,
       sleepAfterMs: 0,
       ...speedOf(seed, electionTimeoutMs),
@@ -170,16 +170,16 @@ function withSummarizers(plan: Plan, seed: number): Plan {
   };
 }
 
-type Tail = Pick<NodeOptions, "tailEntries" | "tailBytes" | "obsoleteRowsMax">;
+type Trailing = Pick<NodeOptions, "trailingEntries" | "trailingBytes" | "obsoleteRowsMax">;
 
-/** In half of the runs the tail is so short that a node that falls behind for a moment needs a snapshot. */
-function drawTail(random: Random): Tail {
-  const tailEntries = random.chance(on) ? random.pick([1, 3, 10, 40]) : Number.MAX_SAFE_INTEGER;
-  const tailBytes = random.pick([200, 2_000, Number.MAX_SAFE_INTEGER]);
-  return { tailEntries, tailBytes, obsoleteRowsMax: random.pick([1, 2, 5, 1_000]) };
+/** In half of the runs so few entries are kept that a node that falls behind for a moment needs a snapshot. */
+function drawTrailing(random: Random): Trailing {
+  const trailingEntries = random.chance(on) ? random.pick([1, 3, 10, 40]) : Number.MAX_SAFE_INTEGER;
+  const trailingBytes = random.pick([200, 2_000, Number.MAX_SAFE_INTEGER]);
+  return { trailingEntries, trailingBytes, obsoleteRowsMax: random.pick([1, 2, 5, 1_000]) };
 }
 
-type DrawnLater = keyof Tail | keyof ReturnType<typeof speedOf> | "sleepAfterMs" | "storageBytesMax";
+type DrawnLater = keyof Trailing | keyof ReturnType<typeof speedOf> | "sleepAfterMs" | "storageBytesMax";
 
 function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOptions, DrawnLater> {
   return {
