@@ -11,7 +11,7 @@ import { Victim } from "./monitoring/victim.ts";
 
 /**
  * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster: `npm run check:alerts`. Each panel must
- * show something under load, and each alert must ring when its fault is made. Takes some minutes, and needs `prometheus`,
+ * show something under load, and each alert must fire when its fault is made. Takes some minutes, and needs `prometheus`,
  * from the package of the same name of Debian.
  */
 
@@ -52,8 +52,8 @@ const victim = new Victim(cluster.url);
 const metrics = new URL("/metrics?consumers=orders&timeout_ms=500", cluster.url);
 await using prometheus = await startPrometheus(metrics, hastyRules());
 
-/** Works, or tries to, until the alert rings. */
-const rings = (name: string, meanwhile: () => Promise<unknown> = () => victim.append(1)): Promise<void> =>
+/** Works, or tries to, until the alert fires. */
+const fires = (name: string, meanwhile: () => Promise<unknown> = () => victim.append(1)): Promise<void> =>
   until(name, async () => {
     await meanwhile();
     const alerts = await prometheus.alerts();
@@ -68,17 +68,17 @@ try {
         await victim.append(5);
         return (await prometheus.count(query)) > 0;
       });
-  await rings("TimberlineSubscriptionWaits");
-  await rings("TimberlineSubscriptionFails");
-  await rings("TimberlineConsumerStandsStill");
-  await rings("TimberlineUnsteadyLeadership", async () => {
+  await fires("TimberlineSubscriptionWaits");
+  await fires("TimberlineSubscriptionFails");
+  await fires("TimberlineConsumerStandsStill");
+  await fires("TimberlineUnsteadyLeadership", async () => {
     const { leader } = await currentLeader(cluster.url);
     await moveLeadership(cluster.url, (leader % nodes.length) + 1);
   });
 
   for (const node of nodes) await victim.fault(node, "slow");
-  await rings("TimberlineSlowAppends", () => victim.append(5));
-  await rings("TimberlineOverloaded", async () => {
+  await fires("TimberlineSlowAppends", () => victim.append(5));
+  await fires("TimberlineOverloaded", async () => {
     // The appends that the node has taken last too long to wait for them.
     void victim.flood().catch(() => undefined);
     await setTimeout(1_000);
@@ -88,15 +88,15 @@ try {
   const { leader } = await currentLeader(cluster.url);
   const follower = (leader % nodes.length) + 1;
   await victim.fault(follower, "deaf");
-  await rings("TimberlineBrokenLink");
+  await fires("TimberlineBrokenLink");
   for (let nth = 0; nth < 60; nth += 1) await victim.appendEntries(100);
-  await rings("TimberlineMemberBehind");
+  await fires("TimberlineMemberBehind");
   await victim.fault(follower, "down");
-  await rings("TimberlineMemberDown");
+  await fires("TimberlineMemberDown");
   for (const node of nodes) await victim.fault(node, "down");
-  await rings("TimberlineNoLeader", async () => undefined);
+  await fires("TimberlineNoLeader", async () => undefined);
 } finally {
   await cluster.stop();
   await rm(data, { recursive: true, force: true });
 }
-await rings("TimberlineNoMetrics", async () => undefined);
+await fires("TimberlineNoMetrics", async () => undefined);

@@ -10,7 +10,7 @@ import { withCluster } from "../../src/tools/local/cluster.ts";
 /** As in wrangler.toml. All else has the values of production in a local cluster too. */
 const vars = { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" };
 
-/** Twice the election timeout: by then, alarms from the start of the cluster have rung. */
+/** Twice the election timeout: by then, alarms from the start of the cluster have fired. */
 const SETTLE_MS = 2 * Number(ELECTION_TIMEOUT_MS);
 
 /** What the nodes of a local cluster count in a second of a load. */

@@ -134,8 +134,8 @@ export class Server {
     const raft = this.#raft;
     const at = raft?.wakeAt() ?? null;
     if (raft === null || at === null) return;
-    const ring = (): void => this.#input(() => raft.tick(this.clock.now()));
-    this.#cancelAlarm = this.#plan(raft, this.clock.msUntil(at), ring);
+    const fire = (): void => this.#input(() => raft.tick(this.clock.now()));
+    this.#cancelAlarm = this.#plan(raft, this.clock.msUntil(at), fire);
   }
 
   /** Lets something happen later, unless the node crashes first. */

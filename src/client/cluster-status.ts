@@ -133,7 +133,7 @@ export interface ClusterMember {
   readonly format?: number | undefined;
   /** Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's clock. */
   readonly clock?: number | undefined;
-  /** Alarms rung, calls to peers made and rows written since its object started. */
+  /** Alarms fired, calls to peers made and rows written since its object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
   /** Requests under way in it. */
   readonly requests?: number | undefined;

@@ -25,7 +25,7 @@ const ARMED = "armed";
 export class TimberlineDispatcher extends DurableObject<Env> {
   readonly #alarm: Alarm;
   #subscriptions: Subscriptions | null = null;
-  #isRinging = false;
+  #isFiring = false;
   /** Whether this instance has asked for an alarm since the last alarm began to run. */
   #hasArmed = false;
 
@@ -48,7 +48,7 @@ export class TimberlineDispatcher extends DurableObject<Env> {
    * the work again.
    */
   async #replaceLostAlarm(): Promise<void> {
-    if (this.#isRinging || this.ctx.storage.kv.get(ARMED) === undefined) return;
+    if (this.#isFiring || this.ctx.storage.kv.get(ARMED) === undefined) return;
     const at = await this.ctx.storage.getAlarm();
     this.#alarm.loaded(at);
     this.#alarm.ensure(at ?? Date.now(), Date.now());
@@ -65,13 +65,13 @@ export class TimberlineDispatcher extends DurableObject<Env> {
 
   override async alarm(): Promise<void> {
     if (!this.#isInUse) return;
-    this.#alarm.rang();
+    this.#alarm.fired();
     this.#hasArmed = false;
-    this.#isRinging = true;
+    this.#isFiring = true;
     try {
       await (await this.#served()).run();
     } finally {
-      this.#isRinging = false;
+      this.#isFiring = false;
     }
     const { kv } = this.ctx.storage;
     if (!this.#hasArmed && kv.get(ARMED) !== undefined) kv.delete(ARMED);

@@ -29,7 +29,7 @@ export interface RegistryParts {
   now(): number;
   /** Uniform in [0, 1). */
   random(): number;
-  /** Sets the alarm for `at` or earlier, ms since the epoch. It rings even if this instance is lost. */
+  /** Sets the alarm for `at` or earlier, ms since the epoch. It fires even if this instance is lost. */
   arm(at: number): void;
   /** Keeps a text, even if this object is lost. */
   save(name: StorageKey, text: string): void;
@@ -174,7 +174,7 @@ export class Registry {
     });
   }
 
-  /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has rung. */
+  /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has fired. */
   guard(): void {
     if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
   }
@@ -224,7 +224,7 @@ export class Registry {
     try {
       return await write();
     } catch (error) {
-      // The write may have happened, or may still happen, so everything is read again: at the latest when the alarm rings.
+      // The write may have happened, or may still happen, so everything is read again: at the latest when the alarm fires.
       if (error instanceof Problem && error.kind === "outcome-unknown") {
         this.#loading = null;
         this.#isLoaded = false;

@@ -3,7 +3,7 @@ import type { Host } from "./host.ts";
 
 /**
  * Delays the alarm of a node that has just woken. Most nodes sleep again after a moment. An alarm costs a write, and a request
- * when it rings, so at first a timer replaces it. If the timer is lost with the object's memory, the next event sets the alarm. A
+ * when it fires, so at first a timer replaces it. If the timer is lost with the object's memory, the next event sets the alarm. A
  * sleeping shard whose leader dies also waits for the next event.
  */
 export class BriefWake {

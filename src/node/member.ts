@@ -347,7 +347,7 @@ export class Member {
     return isTaken;
   }
 
-  /** Makes sure that the alarm rings when consensus or a background task next needs it. */
+  /** Makes sure that the alarm fires when consensus or a background task next needs it. */
   armAlarm(): void {
     const { reviewAt } = this.#notifier;
     if (reviewAt !== null) this.#host.wakeAt(reviewAt);

@@ -221,7 +221,7 @@ export class Node {
     this.#member?.armAlarm();
   }
 
-  /** The alarm rang: maybe late, early or twice. */
+  /** The alarm fired: maybe late, early or twice. */
   alarm(): void {
     this.#bootstrapping?.alarm();
     this.#member?.alarm();

@@ -3,7 +3,7 @@ import { beforeAll, expect, test, vi } from "vitest";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
 
-/** Longer than two election timeouts of a local cluster: every alarm that was set before has rung. */
+/** Longer than two election timeouts of a local cluster: every alarm that was set before has fired. */
 const WHILE_MS = 2_500;
 
 const patience = { timeout: 60_000, interval: 100 };
@@ -35,7 +35,7 @@ const countersOf = ({ members }: ClusterStatus) => members.map(({ counters }) =>
 
 const append = (seq: number) => appendText(cluster.url, "idle", `record ${seq}`, { id: "p", seq });
 
-test("a sleeping cluster rings no alarm, makes no call and writes no row, and then commits in its term", async () => {
+test("a sleeping cluster fires no alarm, makes no call and writes no row, and then commits in its term", async () => {
   await append(0);
   await untilAsleep();
   await setTimeout(WHILE_MS);

@@ -115,7 +115,7 @@ describe("a subscription", () => {
   it("that has done nothing begins with more streams than it has room for", async () => {
     for (let at = 0; at <= LINKS_MAX; at += 1) await stage.appendSilently(`events/${at}`);
     expect((await stage.put("sub", { ...pull, pattern: "events/*", acks: [] })).status).toBe(201);
-    await stage.ring();
+    await stage.fireAlarm();
     expect(await stage.stored("sub")).toMatchObject({ lacksRoom: "since-creation" });
     expect(await linksOf("sub")).toHaveLength(LINKS_MAX);
   });

@@ -92,14 +92,14 @@ describe("an object that has lost its memory", () => {
     expect(await finish(claimed, { "events/a": 1 })).toMatchObject({ body: { ok: true } });
   });
 
-  it("between the wake and its delivery delivers it when the alarm rings", async () => {
+  it("between the wake and its delivery delivers it when the alarm fires", async () => {
     await settled(hook());
     await stage.append("events/a");
     const calls = receiver.received.length;
-    const ringing = stage.ring();
+    const firing = stage.fireAlarm();
     await expect.poll(wakeOf).not.toBeNull();
     stage.evict();
-    await ringing;
+    await firing;
     await stage.until(() => receiver.call(calls));
     await untilDelivered();
     expect(await stage.stored("sub")).toMatchObject({ generation: 1 });
@@ -155,7 +155,7 @@ describe("an object that is lost in the middle of a change", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
   });
 
-  it("is followed by one that ends its lease, even if its alarm rang before the write took effect", async () => {
+  it("is followed by one that ends its lease, even if its alarm fired before the write took effect", async () => {
     await settled(pull);
     await stage.append("events/a");
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
@@ -163,7 +163,7 @@ describe("an object that is lost in the middle of a change", () => {
     await stage.pass(600_000);
     stage.backing.mishaps.push(async () => {
       stage.alarmAt = stage.now;
-      await stage.ring();
+      await stage.fireAlarm();
       stage.evict();
     });
     await claim();
@@ -265,16 +265,16 @@ describe("a subscription that was saved as checked", () => {
     });
   });
 
-  it("is woken if the object dies after a second alarm has rung during its look", async () => {
+  it("is woken if the object dies after a second alarm has fired during its look", async () => {
     await settled(pull);
     await stage.appendSilently("events/a");
     stage.subscriptions.tell(null);
     stage.backing.mishaps.push(async () => {
-      await stage.ring();
+      await stage.fireAlarm();
       stage.evict();
       throw new Error("the object is lost");
     });
-    await stage.ring();
+    await stage.fireAlarm();
     await stage.pass(60_000);
     await untilWoken();
   });
@@ -497,7 +497,7 @@ describe("two instances of the object at once", () => {
     stage.backing.mishaps.push(async () => {
       await stage.successor().operate(link);
     });
-    await stage.ring();
+    await stage.fireAlarm();
     expect(await stage.stored("sub")).toMatchObject({ wake: { stream: "events/new" } });
   });
 
@@ -519,7 +519,7 @@ describe("without a leader", () => {
     await settled(hook());
     await stage.append("events/a");
     stage.backing.mishaps.push("no-leader", "no-leader");
-    await stage.ring();
+    await stage.fireAlarm();
     expect(receiver.received).toHaveLength(0);
     await stage.pass(1_000);
     await stage.pass(1_000);

@@ -7,7 +7,7 @@ import { backingOf } from "../../src/routing/subscription-store.ts";
 import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness, type Vars } from "../worker/api/harness.ts";
 
-/** The dispatcher objects without the platform: their alarms never ring. */
+/** The dispatcher objects without the platform: their alarms never fire. */
 export class FakeDispatchers {
   /** Every object that was reached, and the region that it was placed in. */
   readonly touched = new Map<string, string | undefined>();

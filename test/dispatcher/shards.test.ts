@@ -155,7 +155,7 @@ test("only the first look waits for a shard without a leader, and later ones fol
     if (JSON.stringify(request).includes('"names":[]')) pause = resumed.promise;
     return ask(address, request, options);
   });
-  await stage.ring();
+  await stage.fireAlarm();
   expect(stage.alarmAt).toBe(stage.now + 2_000);
   const reportedAt = stage.now;
   await stage.append(c);

@@ -133,6 +133,6 @@ test("an alarm takes few subscriptions while a shard may still name others", asy
   stage = new Stage(newBacking());
   stage.subscriptions.tell(null);
   nodes.asked.length = 0;
-  await stage.ring();
+  await stage.fireAlarm();
   expect(nodes.asked.filter(isQuery("names"))).toHaveLength(8 * 2);
 });

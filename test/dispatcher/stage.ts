@@ -69,25 +69,25 @@ export class Stage<B extends Backing = MemoryBacking> {
     return this.storage.get("delays") ?? "";
   }
 
-  /** The alarm rings, at its time or, if that has passed, now. */
-  async ring(): Promise<void> {
+  /** The alarm fires, at its time or, if that has passed, now. */
+  async fireAlarm(): Promise<void> {
     expect(this.alarmAt).not.toBeNull();
     this.now = Math.max(this.now, this.alarmAt ?? 0);
     this.alarmAt = null;
     await this.subscriptions.run();
   }
 
-  /** Lets `ms` pass; alarms ring when they are due. */
+  /** Lets `ms` pass; alarms fire when they are due. */
   async pass(ms: number): Promise<void> {
     const end = this.now + ms;
-    while (this.alarmAt !== null && this.alarmAt <= end) await this.ring();
+    while (this.alarmAt !== null && this.alarmAt <= end) await this.fireAlarm();
     this.now = end;
   }
 
-  /** Alarms ring, whenever they are set, until `body` no longer throws. */
+  /** Alarms fire, whenever they are set, until `body` no longer throws. */
   async until<T>(body: () => T | Promise<T>): Promise<T> {
     return vi.waitFor(async () => {
-      if (this.alarmAt !== null && this.alarmAt <= this.now) await this.ring();
+      if (this.alarmAt !== null && this.alarmAt <= this.now) await this.fireAlarm();
       return body();
     }, patience);
   }

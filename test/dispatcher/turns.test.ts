@@ -76,7 +76,7 @@ describe("a subscription whose turn is taken", () => {
   it("holds up no alarm, and is woken after the turn", async () => {
     const endTurn = await takeTurn();
     await stage.append("a/1");
-    await stage.ring();
+    await stage.fireAlarm();
     expect(stage.alarmAt).toBeGreaterThan(stage.now);
     await stage.append("b/1");
     await untilWoken("b");
@@ -97,7 +97,7 @@ describe("a subscription whose turn is taken", () => {
     const endTurn = await takeTurn();
     await stage.appendSilently("a/1");
     stage.subscriptions.tell(null);
-    await stage.ring();
+    await stage.fireAlarm();
     const asked = Promise.withResolvers<void>();
     vi.spyOn(stage.backing, "query").mockImplementationOnce(() => new Promise(() => asked.resolve()));
     await endTurn();

@@ -380,7 +380,7 @@ describe("the subscriptions of a tenant", () => {
     stage.quota = 0.01;
     stage.evict();
     await stage.append("a/log");
-    await stage.ring();
+    await stage.fireAlarm();
     expect((await stage.stored("a/last")).wake).not.toBeNull();
     expect(stage.alarmAt).toBeLessThanOrEqual(stage.now + 2_000);
   });

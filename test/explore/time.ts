@@ -6,7 +6,7 @@ import { defaults } from "../core/raft/harness/cluster.ts";
  * Makes time finite. Each node's clock stands at 0 while nothing happens at it. An input may come later than
  * that, and afterwards all times of the node are converted to a clock at 0. Of each time only one fact is
  * kept: whether it is recent, less than an election timeout ago. So a state does not contain exact ages or
- * the next alarm: any alarm may ring at any moment, at any node, in any order.
+ * the next alarm: any alarm may fire at any moment, at any node, in any order.
  */
 
 /** One command in a message, so that any part of a log may arrive without the rest. */

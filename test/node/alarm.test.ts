@@ -17,7 +17,7 @@ describe("an alarm", () => {
   it("is set where there is none, to a whole millisecond, and not in the past", () => {
     const { alarm, set } = setUp();
     alarm.ensure(100.2, 50);
-    alarm.rang();
+    alarm.fired();
     alarm.ensure(100, 150.5);
     expect(set).toEqual([101, 151]);
   });
@@ -43,7 +43,7 @@ describe("an alarm", () => {
   });
 });
 
-describe("while no alarm rings", () => {
+describe("while no alarm fires", () => {
   const appended = [{ outcome: { kind: "appended" } }];
 
   function ledByOne(): Trio {

@@ -20,7 +20,7 @@ function archived() {
   const batches = [1, blockBytes, blockBytes].map((bytes) => appendTo("a", { bytes }));
   for (const command of [createCommand("a"), ...batches]) node.run({ kind: "command", command });
   for (let round = 0; round < 10; round += 1) {
-    node.ring(500);
+    node.fireAlarm(500);
     node.host.flush();
     bucket.settle();
   }

@@ -36,7 +36,7 @@ class Archived {
   rest(): this {
     let calm = 0;
     for (let rounds = 0; rounds < 60 && calm < 4; rounds += 1) {
-      this.leader.ring(500);
+      this.leader.fireAlarm(500);
       calm = this.#work() ? 0 : calm + 1;
     }
     return this;
@@ -101,7 +101,7 @@ it("a leader without peers sets no alarm in the past while it waits for the buck
   const options = { ...plainOptions, sleepAfterMs: 100, archive };
   const leader = new Leader([1], new MemoryBucket(), options);
   for (const command of [createCommand("a"), ...batches("a", 20)]) leader.run({ kind: "command", command });
-  for (const ms of [options.heartbeatMs, 1_000]) leader.ring(ms);
+  for (const ms of [options.heartbeatMs, 1_000]) leader.fireAlarm(ms);
   expect(leader.node.status()?.asleep).toBe(false);
   expect(leader.host.alarmAt).toBeGreaterThan(leader.host.now());
 });

@@ -89,8 +89,8 @@ it.each([
   const before = leader.host.storage.size();
   leader.run({ kind: "command", command });
   expect(leader.node.measures?.storageObsoleteBytes).toBeGreaterThan(149_000);
-  for (let rung = 0; rung < 3; rung += 1) {
-    leader.ring(10_000);
+  for (let fired = 0; fired < 3; fired += 1) {
+    leader.fireAlarm(10_000);
     leader.host.flush();
   }
   expect(before - leader.host.storage.size()).toBeGreaterThan(140_000);

@@ -30,7 +30,7 @@ export class FakeHost implements Host {
   readonly recordedIds: NodeId[] = [];
   /** What waits for the disk. */
   readonly syncs: (() => void)[] = [];
-  /** When the alarm rings, ms; null when it is not set. */
+  /** When the alarm fires, ms; null when it is not set. */
   alarmAt: number | null = null;
   #now = 1_000_000;
   #timers: Timer[] = [];

@@ -21,7 +21,7 @@ function asleepAfter(commands: readonly Command[]) {
   };
   for (const command of commands) leader.run({ kind: "command", command });
   hear();
-  leader.ring(1_000);
+  leader.fireAlarm(1_000);
   const wake = (command: Command, carried: Carried = {}): Answer | undefined => {
     host.forget();
     host.pass(60_000);
@@ -65,7 +65,7 @@ describe("a leader that loses its memory in each sleep", () => {
     leader.host.pass(60_000);
     for (const name of ["log-0", "log-60"])
       leader.run({ kind: "command", command: appendTo(name, { count: 4 }) });
-    leader.ring(500);
+    leader.fireAlarm(500);
     expect(incarnationOf("log-60")?.state.earliest).toBe(0);
     wake(appendTo("log-0"));
     expect(incarnationOf("log-60")?.state.earliest).toBe(3);

@@ -123,7 +123,7 @@ it("a node without a leader finds out that the platform takes no writes, althoug
   vi.spyOn(database.sql, "exec").mockImplementation(() => {
     throw new Error("database or disk is full");
   });
-  leader.ring(100);
+  leader.fireAlarm(100);
   // No peer answers, so it steps down.
-  expect(() => [1_100, 1_100].map((ms) => leader.ring(ms))).toThrow("is full");
+  expect(() => [1_100, 1_100].map((ms) => leader.fireAlarm(ms))).toThrow("is full");
 });

@@ -75,7 +75,7 @@ export class Leader {
 
   /** Its election timeout passes, and node 2 votes for it in `term`. */
   lead(term: number): void {
-    this.ring(1_000);
+    this.fireAlarm(1_000);
     this.hear({ type: "PreVoteResponse", from: 2, to: 1, term, granted: true });
     this.host.flush();
     this.hear({ type: "RequestVoteResponse", from: 2, to: 1, term, granted: true });
@@ -83,8 +83,8 @@ export class Leader {
     expect(this.node.status()?.role).toBe("leader");
   }
 
-  /** `ms` later the alarm rings. */
-  ring(ms: number): void {
+  /** `ms` later the alarm fires. */
+  fireAlarm(ms: number): void {
     this.host.pass(ms);
     this.host.alarmAt = null;
     this.node.alarm();

@@ -72,7 +72,7 @@ describe("what is under way in a node", () => {
     const answers = pending(leader, 50);
     leader.host.flush();
     leader.host.pass(50);
-    leader.ring(50);
+    leader.fireAlarm(50);
     expect(answers.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 1]);
     expect(load(leader)).toMatchObject({ requests: 0, queuedBytes: 0 });
     leader.acknowledge(2);

@@ -49,9 +49,9 @@ describe("a disk that hangs", () => {
     const leader = new Leader([1, 2, 3]);
     leader.ask(create);
     expect(leader.host.syncs).toHaveLength(1);
-    leader.ring(999);
+    leader.fireAlarm(999);
     expect(leader.node.status()?.role).toBe("leader");
-    leader.ring(1);
+    leader.fireAlarm(1);
     expect(leader.node.status()?.role).toBe("follower");
     expect(leader.host.alarmAt).not.toBeNull();
   });
@@ -130,7 +130,7 @@ describe("the appends that a leader takes", () => {
     for (let window = 0; window < 6; window += 1) {
       for (let i = 0; i < 4; i += 1) leader.run({ ...append(), near: 2 } as Request);
       for (let beat = 0; beat < 5; beat += 1) {
-        leader.ring(200);
+        leader.fireAlarm(200);
         leader.acknowledge();
       }
     }

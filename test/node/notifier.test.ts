@@ -22,7 +22,7 @@ function leaderOf(...requests: readonly ReturnType<typeof command>[]): Leader {
 const watched = () => leaderOf(command(createCommand(SUBSCRIPTIONS_LOG)), subscription);
 const toldOf = ({ host }: Leader) => host.told.map(({ names }) => names);
 
-/** When a leader without peers, whose alarm has just rung, looks at its logs again. */
+/** When a leader without peers, whose alarm has just fired, looks at its logs again. */
 const nextSweep = ({ host }: Leader) => host.now() + 1_000;
 
 /** What was told last was heard, or not. */
@@ -122,24 +122,24 @@ describe("a leader of a cluster with subscriptions", () => {
     expect(alarmAt).not.toBe(null);
     leader.run(append());
     expect(toldOf(leader)).toEqual([["a"]]);
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     expect(toldOf(leader)).toEqual([["a"], ["a"]]);
     answer(leader, true);
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     expect(toldOf(leader)).toHaveLength(2);
   });
 
   it("has no alarm but that of its sweeps while it tells, first or again, and once it was heard", () => {
     const leader = watched();
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     leader.run(append());
     expect(leader.host.alarmAt).toBe(nextSweep(leader));
     answer(leader, false);
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     expect(toldOf(leader)).toHaveLength(2);
     expect(leader.host.alarmAt).toBe(nextSweep(leader));
     answer(leader, true);
-    leader.ring(60_000);
+    leader.fireAlarm(60_000);
     expect([leader.host.alarmAt, toldOf(leader).length]).toEqual([nextSweep(leader), 2]);
   });
 
@@ -148,7 +148,7 @@ describe("a leader of a cluster with subscriptions", () => {
     leader.run(append());
     answer(leader, false);
     leader.run(metadata("s:a", null));
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     expect([leader.host.alarmAt, toldOf(leader).length]).toEqual([nextSweep(leader), 1]);
   });
 
@@ -191,7 +191,7 @@ describe("a node that does not lead any more", () => {
     leader.hear({ type: "AppendEntriesRejected", from: 3, to: 1, term: 9, round: 0, ...places });
     expect(leader.node.status()?.role).not.toBe("leader");
     answer(leader, false);
-    leader.ring(5_000);
+    leader.fireAlarm(5_000);
     expect(toldOf(leader)).toHaveLength(told);
   });
 });

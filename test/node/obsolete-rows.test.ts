@@ -29,7 +29,7 @@ class Restarting extends Leader {
   restart(): number {
     this.node = new Node(this.host, options);
     for (let alarms = 0; alarms < 6; alarms += 1) {
-      this.ring(10_000);
+      this.fireAlarm(10_000);
       this.host.flush();
     }
     return this.host.storage.size();

@@ -76,7 +76,7 @@ describe("leadership", () => {
     expect([1, 2, 3].map((id) => placement.shareOf(id))).toEqual([1, 0, 0]);
   });
 
-  it("stays while the cluster sleeps, though an alarm that was set before still rings", () => {
+  it("stays while the cluster sleeps, though an alarm that was set before still fires", () => {
     const { cluster, leader, placement, windows, review } = setUp(undefined, true, 500);
     windows(5, 3);
     cluster.pass(1_000);

@@ -23,7 +23,7 @@ it("a leader removes obsolete rows in steps, and pauses between them", () => {
   leader.ask({ kind: "command", command: { kind: "delete", name: "a" } });
   commit();
   for (let beats = 0; beats < 40; beats += 1) {
-    leader.ring(500);
+    leader.fireAlarm(500);
     leader.acknowledge();
     const before = rows();
     // No time passes. At most two writes were under way, and what waited for them removes rows too.

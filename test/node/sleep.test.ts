@@ -49,7 +49,7 @@ test("a status request wakes no sleeping node: nothing is written, sent or set",
   expect(host.database.written).toBe(written);
 });
 
-test("an alarm that was still set rings in vain, and is not set again", () => {
+test("an alarm that was still set fires in vain, and is not set again", () => {
   const { host, node } = sleeper();
   host.pass(100_000);
   node.alarm();

@@ -23,32 +23,32 @@ it("a leader trims what retention does not keep, with its next alarms", () => {
   leader.ask(told("a", keeping(3)));
   leader.ask(append("a"));
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(0);
-  leader.ring(1_000);
+  leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(1);
 });
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
   const leader = new Leader([1]);
   leader.ask(told("a", { ttlSeconds: 2 }));
-  leader.ring(1_000);
-  leader.ring(1_000);
+  leader.fireAlarm(1_000);
+  leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
-  leader.ring(1_000);
+  leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true, state: { start: toSeq(0) } });
 });
 
 it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () => {
   const leader = new Leader([1]);
-  leader.ring(1_000);
+  leader.fireAlarm(1_000);
   expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
   leader.ask(told("a", { ttlSeconds: 1 }));
   leader.host.flush();
-  leader.ring(1_100);
+  leader.fireAlarm(1_100);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true });
   expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
 });
 
-it("a leader looks once more before its cluster sleeps, because no alarm rings after work that comes alone", () => {
+it("a leader looks once more before its cluster sleeps, because no alarm fires after work that comes alone", () => {
   const trio = new Trio({ ...options, sleepAfterMs: 2_000 });
   trio.elect(1);
   trio.ask(1, told("a", keeping(3)));
@@ -75,7 +75,7 @@ it("every log has its turn, however many there are", () => {
       (it) => it === 3,
     ).length;
   const counts = [0, 1, 2, 3].map(() => {
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     leader.host.flush();
     return trimmed();
   });
@@ -90,7 +90,7 @@ it("a quiet log has its turn beside more busy ones than one look takes", () => {
   for (const name of busy) leader.run(told(name, keeping(1)));
   for (let seconds = 0; seconds < 12; seconds += 1) {
     for (const name of busy) leader.run(append(name));
-    leader.ring(1_000);
+    leader.fireAlarm(1_000);
     leader.host.flush();
   }
   expect(incarnationOf(leader, "quiet")).toMatchObject({ deleted: true });
@@ -101,8 +101,8 @@ it("a node that does not lead writes nothing", () => {
   leader.ask(told("a", { ttlSeconds: 1 }));
   const before = leader.host.database.written;
   // No answer comes from the others: it steps down before the time is over.
-  leader.ring(1_100);
-  leader.ring(1_100);
+  leader.fireAlarm(1_100);
+  leader.fireAlarm(1_100);
   expect(leader.node.status()?.role).not.toBe("leader");
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
   expect(leader.host.database.written).toBeGreaterThanOrEqual(before);

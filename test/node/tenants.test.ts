@@ -299,7 +299,7 @@ describe("the limits of a tenant", () => {
     const append = () => node.send(appendTo("c", { bytes: 5_000 }), "c", { bytes: 8_000 });
     expect([append(), append()]).toEqual(["appended", "bytes-limit"]);
     for (let second = 0; second < 5; second += 1) {
-      node.ring(1_000);
+      node.fireAlarm(1_000);
       node.host.flush();
     }
     expect(append()).toBe("appended");
@@ -398,7 +398,7 @@ it("a log forgets its deleted forks, but for one that another fork still needs",
   const forksAfter = (...steps: readonly Command[]) => {
     for (const step of steps) node.send(step);
     for (let second = 0; second < 60; second += 1) {
-      node.ring(1_000);
+      node.fireAlarm(1_000);
       node.host.flush();
     }
     return node.host.storage.view(node.lastIndex).forksOf(source);
@@ -443,7 +443,7 @@ describe("many forks at the end of a long chain", () => {
     const { node, looks } = family(1);
     for (let at = 1; at <= count; at += 1) node.send({ kind: "delete", name: `f/${depth + width - at}` });
     for (let second = 0; second < 60; second += 1) {
-      node.ring(1_000);
+      node.fireAlarm(1_000);
       node.host.flush();
     }
     expect(looks()).toBeGreaterThan(0);

@@ -35,7 +35,7 @@ class Limited extends Leader {
 
   collect(): void {
     for (let alarms = 0; alarms < 3; alarms += 1) {
-      this.ring(10_000);
+      this.fireAlarm(10_000);
       this.host.flush();
     }
   }

@@ -98,18 +98,18 @@ export class Trio {
   /** `id` campaigns first, and wins with the nodes that are alive. */
   elect(id: NodeId, passes?: (call: Call) => boolean): void {
     this.pass(2 * this.#options.electionTimeoutMs);
-    this.#ring(id);
+    this.#fire(id);
     this.run(passes);
   }
 
   /** Time enough for the next heartbeat of `id`. */
   heartbeat(id: NodeId): void {
     this.pass(this.#options.heartbeatMs);
-    this.#ring(id);
+    this.#fire(id);
     this.run();
   }
 
-  /** Time passes; alarms don't ring. */
+  /** Time passes; alarms don't fire. */
   pass(ms: number): void {
     for (const host of this.#hosts) host.pass(ms);
   }
@@ -150,7 +150,7 @@ export class Trio {
     }
   }
 
-  #ring(id: NodeId): void {
+  #fire(id: NodeId): void {
     this.host(id).alarmAt = null;
     this.node(id).alarm();
     this.settleDisks();

@@ -35,7 +35,7 @@ test("a call that takes too long fails once, whatever comes later", async () => 
   const { bucket, timers } = bucketOf(() => late.promise);
   const done = vi.fn();
   bucket.remove(["segment"], done);
-  for (const ring of [...timers]) ring();
+  for (const fire of [...timers]) fire();
   late.reject(new Error("much later"));
   await Promise.allSettled([late.promise]);
   expect([done.mock.calls, bucket.failures]).toEqual([[[false]], 1]);

@@ -100,9 +100,9 @@ describe("alarms", () => {
     );
   });
 
-  it("ones that ring early, or twice, depose no leader", async () => {
+  it("ones that fire early, or twice, depose no leader", async () => {
     const cluster = await new TestCluster(3).bootstrap();
-    const ringAll = async () => {
+    const fireAll = async () => {
       const leader = await cluster.leader();
       const before = await cluster.status(leader);
       for (let round = 0; round < 20; round++) {
@@ -116,10 +116,10 @@ describe("alarms", () => {
       });
     };
     // If the machine stalls, there may be an election for its own reasons.
-    await vi.waitFor(ringAll, { timeout: 50_000 });
+    await vi.waitFor(fireAll, { timeout: 50_000 });
   });
 
-  it("one that rings a minute late finds a cluster that went on, and joins it", async () => {
+  it("one that fires a minute late finds a cluster that went on, and joins it", async () => {
     const cluster = await new TestCluster(3).bootstrap();
     await cluster.create("a");
     const leader = await cluster.leader();

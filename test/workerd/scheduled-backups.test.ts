@@ -14,7 +14,7 @@ const night = Date.UTC(2099, 0, 1, 3);
 const dayMs = 86_400_000;
 const bucket = env.BACKUPS as R2Bucket;
 
-const ring = (at: number, vars: Partial<Env> = {}): Promise<void> =>
+const fire = (at: number, vars: Partial<Env> = {}): Promise<void> =>
   worker.scheduled(createScheduledController({ scheduledTime: new Date(at) }), { ...env, ...vars });
 
 const request = (method: string, path: string, body?: BodyInit): Promise<Response> =>
@@ -40,7 +40,7 @@ beforeAll(async () => {
 });
 
 it("a cron trigger backs up the cluster as a whole", async () => {
-  await ring(night);
+  await fire(night);
   expect(await tailsIn(keyOf("main", night))).toEqual({ large: 10 });
 });
 
@@ -52,13 +52,13 @@ it("a backup has all shards, and the name of its cluster", async () => {
     const making = new Request(`http://timberline.localhost/v1/logs/${name}`, { method: "PUT" });
     expect((await serveOwn(making, { ...env, ...vars })).status).toBe(201);
   }
-  await ring(night, vars);
+  await fire(night, vars);
   expect(await tailsIn(keyOf("second", night))).toEqual({ south: 0, north: 0 });
 });
 
 it("the newest backups stay, and whatever else is in the bucket", async () => {
   await bucket.put("main/notes.txt", "mine");
-  for (const day of [1, 2, 3]) await ring(night + day * dayMs, { BACKUPS_KEEP: "2" });
+  for (const day of [1, 2, 3]) await fire(night + day * dayMs, { BACKUPS_KEEP: "2" });
   const newest = [2, 3].map((day) => keyOf("main", night + day * dayMs));
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
 });
@@ -72,8 +72,8 @@ it("a cluster that can't be backed up keeps its backups", async () => {
     delete: (names: string[]) => bucket.delete(names),
   };
   const before = await keys();
-  const rung = ring(night + 9 * dayMs, { BACKUPS: failing as unknown as R2Bucket, BACKUPS_KEEP: "1" });
-  await expect(rung).rejects.toThrow("the bucket is out of reach");
+  const fired = fire(night + 9 * dayMs, { BACKUPS: failing as unknown as R2Bucket, BACKUPS_KEEP: "1" });
+  await expect(fired).rejects.toThrow("the bucket is out of reach");
   expect(abort).toHaveBeenCalledOnce();
   expect(await keys()).toEqual(before);
 });
@@ -82,5 +82,5 @@ it.each([
   ["without a bucket", { BACKUPS: undefined }, "bind one as BACKUPS"],
   ["with a number that makes no sense", { BACKUPS_KEEP: "none" }, "a whole number from 1 to 900"],
 ])("%s it fails, and says why", async (_, vars, reason) => {
-  await expect(ring(night, vars as Partial<Env>)).rejects.toThrow(reason);
+  await expect(fire(night, vars as Partial<Env>)).rejects.toThrow(reason);
 });

@@ -29,7 +29,7 @@ const eventsOf = async (wakeStream: string) =>
 const untilEvents = (wakeStream: string, count: number) =>
   vi.waitFor(async () => expect(await eventsOf(wakeStream)).toHaveLength(count), patience);
 
-/** Rings the alarms ahead of their time, until there is no other. */
+/** Fires the alarms ahead of their time, until there is no other. */
 const untilIdle = () =>
   vi.waitFor(async () => {
     await runDurableObjectAlarm(dispatcher());

@@ -148,7 +148,7 @@ export class Raft {
   }
 
   /**
-   * A `tick` that a request causes. It is needed because the platform may ring an alarm a minute late. It starts an election or
+   * A `tick` that a request causes. It is needed because the platform may fire an alarm a minute late. It starts an election or
    * ends a transfer. A leader does not step down here: its peers may be silent only because it has sent no heartbeat.
    */
   tickForRequest(now: number): void {

@@ -155,9 +155,9 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     }
   }
 
-  /** If this throws, the object is dropped, and the platform rings again. */
+  /** If this throws, the object is dropped, and the platform fires again. */
   override async alarm(): Promise<void> {
-    this.#alarm.rang();
+    this.#alarm.fired();
     this.#run(() => this.#node.alarm());
   }
 

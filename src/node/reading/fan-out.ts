@@ -43,7 +43,7 @@ interface Sent {
  * Serves all subscribers of logs at one node. Each due subscriber gets a page, which is read only once for all subscribers at the
  * same position.
  *
- * The work is done in small rounds. A timer starts the next round. It rings only after the runtime has sent the last pages and
+ * The work is done in small rounds. A timer starts the next round. It fires only after the runtime has sent the last pages and
  * served other events, so appends go before tails. Subscribers get the time that is left. If little time is left, their pages get
  * larger.
  *
@@ -201,7 +201,7 @@ export class FanOut {
     return throttled;
   }
 
-  /** Pauses. The timer rings late if the runtime is still busy with the last round, or with other events. */
+  /** Pauses. The timer fires late if the runtime is still busy with the last round, or with other events. */
   #wait(ms: number): void {
     this.#isWaiting = true;
     this.#host.after(ms, () => {

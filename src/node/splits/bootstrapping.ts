@@ -102,7 +102,7 @@ export class Bootstrapping {
     });
   }
 
-  /** The alarm rang. */
+  /** The alarm fired. */
   alarm(): void {
     // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
     this.#addSources(this.#origin.members);

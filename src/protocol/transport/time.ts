@@ -22,8 +22,8 @@ export class Deadlines {
   readonly #lingerMs: number;
   readonly #pending = new Set<Deadline>();
   #stopTimer = (): void => {};
-  /** When the timer rings. */
-  #ringsAt = Number.POSITIVE_INFINITY;
+  /** When the timer fires. */
+  #firesAt = Number.POSITIVE_INFINITY;
 
   /** `now` is in ms, and never goes back. */
   constructor(now: () => number, lingerMs: number) {
@@ -41,15 +41,15 @@ export class Deadlines {
   };
 
   #arm(at: number): void {
-    if (at >= this.#ringsAt) return;
+    if (at >= this.#firesAt) return;
     this.#stopTimer();
     const now = this.#now();
-    this.#ringsAt = Math.min(at, now + this.#lingerMs);
-    this.#stopTimer = byTimer(this.#ringsAt - now, () => this.#ring());
+    this.#firesAt = Math.min(at, now + this.#lingerMs);
+    this.#stopTimer = byTimer(this.#firesAt - now, () => this.#fire());
   }
 
-  #ring(): void {
-    this.#ringsAt = Number.POSITIVE_INFINITY;
+  #fire(): void {
+    this.#firesAt = Number.POSITIVE_INFINITY;
     const now = this.#now();
     let next = Number.POSITIVE_INFINITY;
     for (const deadline of this.#pending) {

@@ -54,7 +54,7 @@ function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
 }
 
 /**
- * The rates of an awake cluster. Alarms ring for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
+ * The rates of an awake cluster. Alarms fire for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
  * row.
  */
 function awake({ appendsPerS, nodes, readers }: Load): Rates {
@@ -74,7 +74,7 @@ const readersAtFollowers = (nodes: number, readers: number): number => Math.min(
 
 /** The work of a cluster that Cloudflare bills. */
 export interface Work {
-  /** Requests to objects, and alarms that rang. 20 WebSocket messages count as one request. */
+  /** Requests to objects, and alarms that fired. 20 WebSocket messages count as one request. */
   readonly requests: number;
   /** Rows written, with index rows and each alarm that was set. */
   readonly rows: number;

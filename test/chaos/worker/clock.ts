@@ -8,12 +8,12 @@ export function setClock(ms: number): void {
   aheadMs = ms;
 }
 
-let isRingingByThisClock = false;
+let isFiringByThisClock = false;
 
-/** The runtime rings alarms by the clock of the machine. After this, all storages of the process take and give times of this clock. */
-export function ringByThisClock(storage: DurableObjectStorage): void {
-  if (isRingingByThisClock) return;
-  isRingingByThisClock = true;
+/** The runtime fires alarms by the clock of the machine. After this, all storages of the process take and give times of this clock. */
+export function fireByThisClock(storage: DurableObjectStorage): void {
+  if (isFiringByThisClock) return;
+  isFiringByThisClock = true;
   const methods = Object.getPrototypeOf(storage);
   const { setAlarm, getAlarm } = methods as DurableObjectStorage;
   methods.setAlarm = function (this: DurableObjectStorage, at: number) {

@@ -5,7 +5,7 @@ import { paths } from "../../../src/protocol/transport/calls.ts";
 import { locations, type Region } from "../../../src/routing/regions.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
-import { ringByThisClock, setClock } from "./clock.ts";
+import { fireByThisClock, setClock } from "./clock.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
 import { type Network, WORKER } from "./network.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
@@ -15,7 +15,7 @@ const damagePath = "/chaos/damage";
 /** A production node, whose calls to its peers go through the network of the test, and whose rows can be damaged. */
 export class TimberlineNode extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv) {
-    ringByThisClock(ctx.storage);
+    fireByThisClock(ctx.storage);
     const archive = env.ARCHIVE === undefined ? {} : { ARCHIVE: reachedBucket(env.ARCHIVE) };
     super(ctx, { ...env, ...archive, NODES: reachedFromObject(ctx, env.NODES) });
   }
@@ -30,7 +30,7 @@ export class TimberlineNode extends Node {
 /** The production dispatcher, which can be crashed as a node can. It is where the Worker is. */
 export class TimberlineDispatcher extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
-    ringByThisClock(ctx.storage);
+    fireByThisClock(ctx.storage);
     super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
   }
 

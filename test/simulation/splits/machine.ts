@@ -86,7 +86,7 @@ export class Machine implements Host {
     this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
     this.#alarm = new Alarm(world, this.clock, () =>
       this.step((node) => {
-        this.#nodeAlarm.rang();
+        this.#nodeAlarm.fired();
         node.alarm();
       }),
     );

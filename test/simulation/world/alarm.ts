@@ -8,28 +8,28 @@ const alarmMsMin = 0.1;
 /** Each alarm is billed. A node that sets this many in a row for a time that has passed is in a busy loop. */
 const overdueMax = 50;
 
-/** The one alarm of an object, as the platform keeps it. It outlives a crash. It may ring late, twice, or never. */
+/** The one alarm of an object, as the platform keeps it. It outlives a crash. It may fire late, twice, or never. */
 export class Alarm {
   readonly #world: Surroundings;
   readonly #clock: WallClock;
-  readonly #ring: () => void;
+  readonly #fire: () => void;
   #set: { readonly timer: Timer; readonly at: number } | null = null;
-  /** While the object is down, nothing rings before this. */
+  /** While the object is down, nothing fires before this. */
   #notBefore = 0;
   #overdue = 0;
 
-  constructor(world: Surroundings, clock: WallClock, ring: () => void) {
+  constructor(world: Surroundings, clock: WallClock, fire: () => void) {
     this.#world = world;
     this.#clock = clock;
-    this.#ring = ring;
+    this.#fire = fire;
   }
 
-  /** When it will ring, by the wall clock; null: it is not set. */
+  /** When it will fire, by the wall clock; null: it is not set. */
   get at(): number | null {
     return this.#set?.at ?? null;
   }
 
-  /** Sets it anew: it rings when the wall clock shows `at`. */
+  /** Sets it anew: it fires when the wall clock shows `at`. */
   set(at: number): void {
     const ms = this.#clock.until(at);
     this.#overdue = ms > alarmMsMin ? 0 : this.#overdue + 1;
@@ -37,13 +37,13 @@ export class Alarm {
     this.#arm(Math.max(alarmMsMin, ms + this.#error()), at);
   }
 
-  /** An alarm that was being handled may be tried again. An alarm that has not rung yet survives. */
+  /** An alarm that was being handled may be tried again. An alarm that has not fired yet survives. */
   crash(downMs: number): void {
     this.#notBefore = this.#world.scheduler.now + downMs;
     if (this.#set === null && this.#world.random.chance(0.5)) this.#arm(downMs, 0);
   }
 
-  /** If it is set, it rings soon. A lost alarm stays lost. */
+  /** If it is set, it fires soon. A lost alarm stays lost. */
   heal(): void {
     this.#notBefore = 0;
     if (this.#set !== null) this.#arm(this.#world.random.float(), this.#set.at);
@@ -67,9 +67,9 @@ export class Alarm {
     }
     if (!healed && random.chance(plan.clock.alarmDoubled)) {
       coverage.count("fault: alarm doubled");
-      scheduler.after(random.float() * plan.clock.alarmLateMsMax, this.#ring);
+      scheduler.after(random.float() * plan.clock.alarmLateMsMax, this.#fire);
     }
-    this.#ring();
+    this.#fire();
   }
 
   #error(): number {

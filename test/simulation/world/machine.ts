@@ -70,7 +70,7 @@ export class Machine implements Host {
     this.clock = new WallClock(world);
     this.#faults = new DiskFaults(world);
     this.#haunting = new Haunting(world);
-    this.#alarm = new Alarm(world, this.clock, () => this.#ring());
+    this.#alarm = new Alarm(world, this.clock, () => this.#fire());
     this.#nodeAlarm = this.#loadAlarm();
     const disk = new Disk(world.oracle.observer(id), world.plan.disk.bytesMax, () => this.#faults.draw());
     this.storage = this.#haunting.guarding(disk);
@@ -177,7 +177,7 @@ export class Machine implements Host {
     this.#faults.fill(ms);
   }
 
-  /** Ends all faults of this machine. Its alarm rings soon. */
+  /** Ends all faults of this machine. Its alarm fires soon. */
   heal(): void {
     this.#downUntil = 0;
     this.#faults.heal();
@@ -266,9 +266,9 @@ export class Machine implements Host {
     return this.#haunting.isUnderWay ? [] : (this.storage.written.sleepState?.absent ?? []);
   }
 
-  #ring(): void {
+  #fire(): void {
     this.#step((node) => {
-      this.#nodeAlarm.rang();
+      this.#nodeAlarm.fired();
       node.alarm();
     });
   }

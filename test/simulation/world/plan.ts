@@ -73,7 +73,7 @@ export interface ClockPlan {
   readonly alarmLateMsMax: number;
   readonly alarmEarly: number;
   readonly alarmDoubled: number;
-  /** It never rings. */
+  /** It never fires. */
   readonly alarmMissing: number;
   /** How late it may be before the node takes it for lost. */
   readonly alarmLostAfterMs: number;

@@ -52,7 +52,7 @@ describe("after many commits of positions", size.options, () => {
       metrics: () => get("/metrics"),
       append: () => fetch(`${cluster.url}/v1/logs/log-0/records`, { method: "POST", body: "x" }),
     };
-    // An alarm may be left from before, or ring because the machine is slow.
+    // An alarm may be left from before, or fire because the machine is slow.
     for (const isEvicted of [false, true])
       for (const [name, work] of Object.entries(works))
         await vi.waitFor(async () => {

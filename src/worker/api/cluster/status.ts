@@ -182,7 +182,7 @@ export const memberFacts = {
   ),
   counters: fact(
     z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
-    "Alarms rung, calls to peers made and rows written since its object started.",
+    "Alarms fired, calls to peers made and rows written since its object started.",
     ({ own }) => own?.counters,
   ),
 

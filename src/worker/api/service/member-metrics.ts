@@ -78,7 +78,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   // Cost.
   counter("received_requests", "HTTP requests received", (node) => node.requests),
   counter("socket_messages", "WebSocket messages received", (node) => node.socketMessages),
-  counter("alarms", "Alarms rung", ({ member }) => member.counters?.alarms),
+  counter("alarms", "Alarms fired", ({ member }) => member.counters?.alarms),
   counter("peer_calls", "Calls to peers made", ({ member }) => member.counters?.calls),
   counter(
     "rows_written",

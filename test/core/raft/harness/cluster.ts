@@ -136,7 +136,7 @@ export class Cluster {
     }
   }
 
-  /** Time passes. Every alarm rings on time, and every message is delivered at once. */
+  /** Time passes. Every alarm fires on time, and every message is delivered at once. */
   pass(ms: number): void {
     const end = this.clock.now + ms;
     let wakes = 0;

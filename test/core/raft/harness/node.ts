@@ -90,7 +90,7 @@ export class TestNode {
     for (const message of messages) this.#input((raft) => raft.step(message, this.now));
   }
 
-  /** The alarm rings. */
+  /** The alarm fires. */
   wake(): void {
     this.#input((raft) => raft.tick(this.now));
   }
