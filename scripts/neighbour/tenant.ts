@@ -46,14 +46,14 @@ async function abandonPoll(): Promise<void> {
   socket.destroy();
 }
 
-/** A session that stays open, with as many tails and as much credit as it may have. */
+/** A session that stays open, with as many live readers and as much credit as it may have. */
 async function openSession(): Promise<void> {
   const bearer = Buffer.from(token).toString("base64url");
   const protocols = ["timberline.v1", `timberline.bearer.${bearer}`];
   const socket = new WebSocket(`${url.replace("http", "ws")}/v1/sessions`, protocols);
   await once(socket, "open");
-  for (let tail = 0; tail < 32; tail += 1)
-    socket.send(JSON.stringify({ kind: "tail", tail, log: "a/log", from: 0, credit: 65_536 }));
+  for (let reader = 0; reader < 32; reader += 1)
+    socket.send(JSON.stringify({ kind: "follow", reader, log: "a/log", from: 0, credit: 65_536 }));
 }
 
 /** A webhook that takes every call, and never says that it is done. */

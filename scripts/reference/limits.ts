@@ -11,7 +11,7 @@ import {
   RECORD_BYTES_MAX,
   TOKEN_LENGTH_MAX,
 } from "../../src/core/log/limits.ts";
-import { SOCKETS_MAX, TAILS_MAX } from "../../src/node/sessions/sockets.ts";
+import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.ts";
 import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
 import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
@@ -125,11 +125,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       "too-many-requests",
     ],
     ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-requests"],
-    ["tails of all sessions", count(TAILS_MAX), "too-many-requests"],
+    ["live readers of all sessions", count(LIVE_READERS_MAX), "too-many-requests"],
     [
       "bytes that wait in sockets for clients with a prefix to read them",
       mebibytes(unreadBytesMax.records),
-      ["[tails wait](sessions.md#unread-messages)"],
+      ["[live readers wait](sessions.md#unread-messages)"],
     ],
     ["the same, with the answers that follow", mebibytes(unreadBytesMax.all), disconnected],
   ],
@@ -142,8 +142,8 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       characters(sessionLimits.shortCharacters),
       disconnected,
     ],
-    ["tails", count(sessionLimits.tails), "tail-refused"],
-    ["credit of all tails together", mebibytes(sessionLimits.credit), disconnected],
+    ["live readers", count(sessionLimits.readers), "follow-refused"],
+    ["credit of all live readers together", mebibytes(sessionLimits.credit), disconnected],
   ],
 };
 

@@ -32,6 +32,7 @@ export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
+export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings, Retention } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
@@ -54,7 +55,6 @@ export type {
   Wake,
   WokenLog,
 } from "./subscription.ts";
-export type { TailOptions } from "./tailing.ts";
 export type { LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";
 export { verifyWebhook, type WebhookOptions } from "./verify-webhook.ts";

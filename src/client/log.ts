@@ -20,6 +20,7 @@ import {
 import { type Connection, type History, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
+import { LiveReader, type TailOptions } from "./live-reader.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 import type { Signalled } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
@@ -36,7 +37,6 @@ import {
   type Start,
   wirePage,
 } from "./reading.ts";
-import { Tail, type TailOptions } from "./tailing.ts";
 
 /** The state of a log after a change. */
 export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "fencingToken">;
@@ -132,8 +132,9 @@ export class Log<In = unknown, Out = In> {
    */
   tail<State = unknown>(options: FromSnapshot<TailOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
-    const tail = (signal: AbortSignal) => new Tail(this.#connection, this.#path("records"), options, signal);
-    return new Records((signal) => decodePages(this.#schema, tail(signal).pages()), options.signal);
+    const open = (stop: AbortSignal) =>
+      new LiveReader(this.#connection, this.#path("records"), options, stop);
+    return new Records((signal) => decodePages(this.#schema, open(signal).pages()), options.signal);
   }
 
   /**

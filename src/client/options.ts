@@ -1,7 +1,7 @@
 /**
  * A bearer token, or a function that gives one. The client keeps the function's token until it is about to expire (the claim
  * `exp` of a signed token). So don't share a client between users. If the server refuses a token, the function is called again,
- * with the refused token. If the function throws, the request fails with that error, but a tail that has begun tries again.
+ * with the refused token. If the function throws, the request fails with that error, but a live reader that has begun tries again.
  */
 export type TokenSource = string | ((refused?: string) => string | Promise<string>);
 
@@ -47,13 +47,13 @@ export interface TimberlineOptions {
   /** Called after each attempt of a request. @default none */
   readonly onAttempt?: (attempt: Attempt) => void;
   /**
-   * Sends the requests, for example through a service binding. With this option, tails and producers use no WebSocket unless
+   * Sends the requests, for example through a service binding. With this option, live readers and producers use no WebSocket unless
    * `WebSocket` is given too.
    * @default the global fetch
    */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;
   /**
-   * Opens the WebSockets. With null, tails are event streams, and a producer has only one batch under way, which is slower.
+   * Opens the WebSockets. With null, live readers are event streams, and a producer has only one batch under way, which is slower.
    * @default the global WebSocket
    */
   readonly WebSocket?: typeof WebSocket | null;

@@ -31,7 +31,7 @@ export interface ReadOptions<From = Position> {
   /**
    * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has, which saves a round
    * trip between regions but may miss the newest appends. `local` always sees what this client has appended or read, except for
-   * records that the client got through a tail. `cached` sees what was true at most two seconds ago, and reaches no node if other
+   * records that the client got through a live reader. `cached` sees what was true at most two seconds ago, and reaches no node if other
    * readers ask the same. A client that reads a public log without a token always reads `cached`.
    * @default "linearizable"
    */
@@ -73,7 +73,7 @@ export interface Page<Json = unknown, State = unknown> {
 export interface WirePage extends Omit<Page, "records" | "snapshot"> {
   readonly snapshot?: WireSnapshot | null;
   readonly records: readonly WireRecord[];
-  /** The server asks the log's followers for long polls through its cache. */
+  /** The server asks the log's live readers for long polls through its cache. */
   readonly isCrowded?: true;
   /** The log's time to live, s, if it has one. */
   readonly ttlS?: number;

@@ -2,7 +2,7 @@ import { toBase64Url } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
-/** The sub-protocol of sessions and tails, and the prefix of the sub-protocol with a token (docs/guides/browsers.md). */
+/** The sub-protocol of sessions and live readers, and the prefix of the sub-protocol with a token (docs/guides/browsers.md). */
 const protocol = "timberline.v1";
 const tokenProtocol = "timberline.bearer.";
 

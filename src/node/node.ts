@@ -211,9 +211,9 @@ export class Node {
     return this.#member?.replica ?? null;
   }
 
-  /** Call this whenever tails may have come or gone: they wait for commits, as readers do. */
-  followed(hasTails: boolean): void {
-    this.#member?.readers.followed(hasTails);
+  /** Call this whenever live readers may have come or gone: they wait for commits, as reads do. */
+  followed(isFollowed: boolean): void {
+    this.#member?.readers.followed(isFollowed);
   }
 
   /** Sets the alarm again if it was lost. */

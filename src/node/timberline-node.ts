@@ -4,7 +4,7 @@ import { NodeObject } from "./object/durable-object.ts";
 import type { SocketHandler } from "./object/socket-handler.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 
-const tailOptions: FanOutOptions = {
+const fanOutOptions: FanOutOptions = {
   pageRecords: 1_000,
   pageBytes: 65_536,
   roundBytes: 8_388_608,
@@ -13,8 +13,8 @@ const tailOptions: FanOutOptions = {
 
 /** A node that serves sessions. */
 export class TimberlineNode extends NodeObject {
-  protected tailOptions(): FanOutOptions {
-    return tailOptions;
+  protected fanOutOptions(): FanOutOptions {
+    return fanOutOptions;
   }
 
   protected override async openSockets(
@@ -29,7 +29,7 @@ export class TimberlineNode extends NodeObject {
       node,
       host,
       guard,
-      tailOptions: this.tailOptions(),
+      fanOutOptions: this.fanOutOptions(),
     });
   }
 }

@@ -32,15 +32,15 @@ async function openSocket(page: Page, url: string): Promise<string> {
   );
 }
 
-/** Waits for this many records of a tail, and returns their texts. */
-async function textsOf(page: Page, tail: number, count: number): Promise<readonly string[]> {
+/** Waits for this many records of a live reader, and returns their texts. */
+async function textsOf(page: Page, reader: number, count: number): Promise<readonly string[]> {
   const found = await page.waitForFunction(
-    ({ tail, count }) => {
-      const pages = window.said.filter((message) => message.kind === "records" && message.tail === tail);
+    ({ reader, count }) => {
+      const pages = window.said.filter((message) => message.kind === "records" && message.reader === reader);
       const texts = pages.flatMap(({ records }) => records.map((record: { data: string }) => record.data));
       return texts.length >= count && texts;
     },
-    { tail, count },
+    { reader, count },
   );
   return (await found.jsonValue()) as readonly string[];
 }
@@ -64,7 +64,7 @@ test("a page of any origin appends and follows in one session: its token says wh
     const start = from + round;
     await page.evaluate((seq) => {
       const say = (message: unknown) => window.socket.send(JSON.stringify(message));
-      say({ kind: "tail", tail: 7, log: "spoken", from: seq });
+      say({ kind: "follow", reader: 7, log: "spoken", from: seq });
       say({ kind: "append", id: 1, log: "spoken", records: [{ data: `at ${seq}` }] });
       say({ kind: "append", id: 2, log: "elsewhere", records: [{ data: "not mine" }] });
     }, start);

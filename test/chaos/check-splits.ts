@@ -9,7 +9,7 @@ import { write } from "./play.ts";
 import { keep } from "./report.ts";
 import { outcomeOf } from "./run-seed.ts";
 import { ChaosCluster } from "./world/chaos-cluster.ts";
-import { followerForms } from "./world/draw-plan.ts";
+import { liveReaderForms } from "./world/draw-plan.ts";
 import { strike } from "./world/faults.ts";
 import type { FaultKind, LogPlan, Plan, SplitPlan, WriterForm } from "./world/plan.ts";
 import { Scene } from "./world/scene.ts";
@@ -46,7 +46,7 @@ const ownVars = {
   SPLIT_WRITES_PER_SECOND: "18",
 };
 
-/** Followers, readers, consumers and subscriptions use this many of the logs. */
+/** Live readers, readers, consumers and subscriptions use this many of the logs. */
 const watchedCount = 12;
 /** Of the 20 writers, this many write to the watched logs. */
 const watchedWriters = 5;
@@ -104,7 +104,7 @@ await runProgram(USAGE, async () => {
   }
 });
 
-/** The 20 clients that don't write: 12 followers, 2 readers, 3 workers of a consumer, 2 of subscriptions, and the keeper. */
+/** The 20 clients that don't write: 12 live readers, 2 readers, 3 workers of a consumer, 2 of subscriptions, and the keeper. */
 function planOf(count: number): Plan {
   const logOf = (at: number): LogPlan => ({
     name: `log${at}`,
@@ -130,9 +130,9 @@ function planOf(count: number): Plan {
     seed: 1,
     logs,
     writers: [],
-    followers: [...followerForms, ...followerForms].map((form, at) => ({
+    liveReaders: [...liveReaderForms, ...liveReaderForms].map((form, at) => ({
       ...following,
-      name: `follower${at} (${form})`,
+      name: `reader${at} (${form})`,
       form,
       log: logOf(at),
       near: (at % 3) + 1,

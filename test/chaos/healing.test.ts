@@ -3,7 +3,7 @@ import { statusOf } from "../cluster/requests.ts";
 import { HttpWriter } from "./clients/http-writer.ts";
 import { outcomeOf } from "./run-seed.ts";
 import { ChaosCluster } from "./world/chaos-cluster.ts";
-import { followerForms } from "./world/draw-plan.ts";
+import { liveReaderForms } from "./world/draw-plan.ts";
 import { damageRow, flawsLeft, loseStorage } from "./world/healing.ts";
 import type { LogPlan, Plan } from "./world/plan.ts";
 import { PATIENCE_MS, Scene } from "./world/scene.ts";
@@ -23,11 +23,11 @@ const plan: Plan = {
   seed: 1,
   logs: [log],
   writers: [],
-  followers: [...followerForms, ...followerForms].map((form, at) => ({
-    name: `follower${at} (${form})`,
+  liveReaders: [...liveReaderForms, ...liveReaderForms].map((form, at) => ({
+    name: `reader${at} (${form})`,
     form,
     log,
-    joinsAt: at < followerForms.length ? 0 : 1,
+    joinsAt: at < liveReaderForms.length ? 0 : 1,
     near: (at % 3) + 1,
     isLocal: at % 2 === 0,
     from: "earliest",
@@ -63,7 +63,7 @@ async function heal(scene: Scene): Promise<void> {
   await expectReplaced(scene, await loseStorage(scene, "0", 1), "storage-lost", 1);
   await moreBatches(scene);
   const leader = await damageRow(scene, "0", 0, log.name);
-  // Half of the followers join now. They read the log from its beginning, past the damaged row, in all regions.
+  // Half of the live readers join now. They read the log from its beginning, past the damaged row, in all regions.
   scene.settled = 1;
   await expectReplaced(scene, leader, "damaged", 2);
   await moreBatches(scene);

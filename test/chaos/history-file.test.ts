@@ -15,7 +15,7 @@ const lost: History = {
       ...{ attempts: [{ kind: "acknowledged", start: 0 }], sentMs: 1, acknowledgedMs: 2 },
     },
   ],
-  follows: [{ follower: "f", log: "log", from: 0, seen: [], isEnded: false, faults: [] }],
+  follows: [{ reader: "f", log: "log", from: 0, seen: [], isEnded: false, faults: [] }],
   reads: [{ reader: "r", log: "log", tail: 0, beganMs: 3, endedMs: 4 }],
   ...{ moves: [], subscriptions: [], faults: ["an impossible answer"] },
 };

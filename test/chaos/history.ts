@@ -32,16 +32,16 @@ export interface Append {
   acknowledgedMs: number | null;
 }
 
-/** A record as a follower got it. */
+/** A record as a live reader got it. */
 export interface Seen {
   /** Null if the form does not tell it. */
   readonly seq: number | null;
   readonly text: string;
 }
 
-/** All that a follower got, over all of its connections. */
+/** All that a live reader got, over all of its connections. */
 export interface Follow {
-  readonly follower: string;
+  readonly reader: string;
   readonly log: string;
   /** Its first record; null before it has begun. */
   from: number | null;

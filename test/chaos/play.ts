@@ -3,14 +3,14 @@ import { Keeper } from "./clients/keeper.ts";
 import { LeaseWorker } from "./clients/lease-worker.ts";
 import { readTails } from "./clients/reader.ts";
 import { SessionWriter } from "./clients/session-writer.ts";
-import { Follower } from "./followers/follower.ts";
 import type { FinalLogs } from "./history.ts";
+import { LiveReader } from "./live-readers/live-reader.ts";
 import { noteAnnouncements, subscribe } from "./subscribers/subscribe.ts";
 import type { Subscription } from "./subscribers/subscription.ts";
 import { runFaults } from "./world/faults.ts";
 import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
-import { FOLLOWER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
+import { LIVE_READER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
 /** The pause between two looks at the cursors, ms. Without it, the looks delay the dispatcher on a busy machine until leases end. */
@@ -24,8 +24,8 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   const { plan } = scene;
   await createLogs(scene);
   const subscriptions = await Promise.all(plan.subscriptions.map((one) => subscribe(scene, one)));
-  const followers = plan.followers.map((one) => new Follower(scene, one));
-  for (const follower of followers) scene.add(follower.run());
+  const liveReaders = plan.liveReaders.map((one) => new LiveReader(scene, one));
+  for (const reader of liveReaders) scene.add(reader.run());
   for (const one of plan.readers) scene.add(readTails(scene, one));
   for (const one of plan.consumers)
     for (let at = 0; at < one.workers; at += 1)
@@ -35,7 +35,7 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   scene.heal();
   await closeLogs(scene);
   const logs = await readLogs(scene);
-  await until(() => followers.every((follower) => follower.isAtEnd(logs)), FOLLOWER_PATIENCE_MS);
+  await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_PATIENCE_MS);
   await Promise.all(subscriptions.map((one) => settled(one, logs)));
   for (const one of subscriptions) await noteAnnouncements(scene, one);
   await scene.end();

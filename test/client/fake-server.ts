@@ -41,13 +41,18 @@ export class FakeSocket extends EventTarget {
     this.dispatchEvent(new MessageEvent("message", { data: JSON.stringify(message) }));
   }
 
-  /** The tail has begun. */
+  /** The reader has begun. */
   begin(): void {
-    this.say({ kind: "tailing", tail: 0, next: Number(this.url.searchParams.get("from")), credit: 65_536 });
+    this.say({
+      kind: "following",
+      reader: 0,
+      next: Number(this.url.searchParams.get("from")),
+      credit: 65_536,
+    });
   }
 
   sayRecords(from: number, next: number, bytes = 1): void {
-    this.say({ kind: "records", tail: 0, records: recordsOf(from, next), next, log_tail: next, bytes });
+    this.say({ kind: "records", reader: 0, records: recordsOf(from, next), next, log_tail: next, bytes });
   }
 
   lose(): void {

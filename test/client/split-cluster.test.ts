@@ -17,19 +17,19 @@ const values = (records: AsyncIterable<{ readonly json?: unknown }>) =>
   Array.fromAsync(records, ({ json }) => json);
 
 /** A session that follows the log `moves`. Throws if a node that lags has led it to the log's old shard. */
-async function sessionWithTail(): Promise<Socket> {
+async function sessionWithReader(): Promise<Socket> {
   const session = new Socket(cluster.url, `/v1/sessions?log=${moves}`);
   await session.until("welcome");
-  session.say({ kind: "tail", tail: 0, log: moves, credit: 1_000_000 });
+  session.say({ kind: "follow", reader: 0, log: moves, credit: 1_000_000 });
   await expect.poll(() => session.said.length).toBeGreaterThan(1);
-  if (session.of("tailing").length > 0) return session;
+  if (session.of("following").length > 0) return session;
   session.close();
   throw new Error(JSON.stringify(session.said));
 }
 
 /** Splits the shard of the log `moves`. Returns a session of that shard, once it has said that the log has moved. */
 async function split(shard: string): Promise<Socket> {
-  const session = await vi.waitFor(sessionWithTail, 60_000);
+  const session = await vi.waitFor(sessionWithReader, 60_000);
   const path = `/v1/cluster/shards/${shard}/splits`;
   // The shard refuses until its last split is complete.
   await expect.poll(async () => (await send(cluster.url, "POST", path)).status).toBe(202);
@@ -37,7 +37,7 @@ async function split(shard: string): Promise<Socket> {
   return session;
 }
 
-test("producers, tails and consumers go on by themselves while their cluster splits twice", async () => {
+test("producers, live readers and consumers go on by themselves while their cluster splits twice", async () => {
   const client = new Timberline({ url: cluster.url });
   const stream = new URL(`/v1/stream/${quiet}`, cluster.url);
   const plain = { "Content-Type": "text/plain" };
@@ -45,7 +45,7 @@ test("producers, tails and consumers go on by themselves while their cluster spl
   const events = (await fetch(`${stream}?offset=-1&live=sse`)).text();
   const polled = values(client.log(quiet).tail({ from: 1, via: "poll" }));
   const single = new Socket(cluster.url, `/v1/logs/${quiet}/records`);
-  await single.until("tailing");
+  await single.until("following");
   await client.log(quiet).saveSnapshot(1, { data: "the state" });
 
   for (const name of [stays, moves]) await client.log(name).create();
@@ -88,11 +88,11 @@ test("producers, tails and consumers go on by themselves while their cluster spl
   expect(await polled).toHaveLength(1);
   const resumed = await Array.fromAsync(client.log(quiet).read({ from: "snapshot" }));
   expect(resumed).toMatchObject([{ before: 1, data: "the state" }, { seq: 1 }]);
-  expect(await single.until("moved")).toEqual({ kind: "moved", tail: 0, next: 1 });
-  for (const [tail, log] of [stays, highName, moves, lowName].entries())
-    first.say({ kind: "tail", tail, log });
+  expect(await single.until("moved")).toEqual({ kind: "moved", reader: 0, next: 1 });
+  for (const [reader, log] of [stays, highName, moves, lowName].entries())
+    first.say({ kind: "follow", reader, log });
   await first.until("error", 2);
-  expect(first.of("tailing")).toHaveLength(3);
-  expect(first.of("error")).toMatchObject([2, 3].map((tail) => ({ tail, problem: { status: 421 } })));
+  expect(first.of("following")).toHaveLength(3);
+  expect(first.of("error")).toMatchObject([2, 3].map((reader) => ({ reader, problem: { status: 421 } })));
   for (const socket of [single, first, second]) socket.close();
 });

@@ -9,13 +9,13 @@ import { Timberline } from "../../src/client/timberline.ts";
 import { JWT_SECRET, securedFor } from "../browser/admin.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { CuttingProxy } from "./cutting-proxy.ts";
-import { tailsEnd, tailWhileLeadersCrash } from "./scenarios/tails.ts";
+import { followWhileLeadersCrash, readersEnd } from "./scenarios/live-readers.ts";
 
 const cluster = useCluster();
 
-describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) => {
+describe.each(["websocket", "events", "poll"] as const)("a live reader by %s", (via) => {
   it("sees each record once and in order while leaders crash", () =>
-    tailWhileLeadersCrash({ via })({ url: cluster.url }));
+    followWhileLeadersCrash({ via })({ url: cluster.url }));
 
   it("sees each record once and in order while connections are cut anywhere", async () => {
     // Short pauses between attempts.
@@ -36,7 +36,7 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
     random.mockRestore();
   });
 
-  it("ends with its log, or its reader", () => tailsEnd({ via })({ url: cluster.url }));
+  it("ends with its log, or its loop", () => readersEnd({ via })({ url: cluster.url }));
 
   it("says once that it has caught up, after the loop has handled the snapshot and all older records", async () => {
     const log = await longLog(`caught-up-${via}`);
@@ -64,7 +64,7 @@ describe.each(["websocket", "events", "poll"] as const)("a tail by %s", (via) =>
 const positionOf = (item: SnapshotOrRecord<unknown, unknown>) =>
   item.isSnapshot ? `before ${item.before}` : item.seq;
 
-/** A log with a snapshot before record 1, and four records. Each fills a page of a tail. */
+/** A log with a snapshot before record 1, and four records. Each fills a page of a live reader. */
 async function longLog(name: string, bytes = 70_000): Promise<Log> {
   const log = new Timberline({ url: cluster.url }).log(name);
   await log.create();
@@ -124,15 +124,15 @@ describe("a snapshot", () => {
   });
 });
 
-it("a tail of an empty log has caught up at once", async () => {
+it("a live reader of an empty log has caught up at once", async () => {
   const log = new Timberline({ url: cluster.url }).log("empty");
   await log.create();
   const stop = new AbortController();
-  const tail = log.tail({ signal: stop.signal, onCaughtUp: () => stop.abort("caught up") });
-  await expect(Array.fromAsync(tail)).rejects.toBe("caught up");
+  const reader = log.tail({ signal: stop.signal, onCaughtUp: () => stop.abort("caught up") });
+  await expect(Array.fromAsync(reader)).rejects.toBe("caught up");
 });
 
-describe("a tail whose tokens expire", () => {
+describe("a live reader whose tokens expire", () => {
   const secured = useCluster(securedFor());
 
   it.concurrent.each(["websocket", "events"] as const)("goes on with new ones, by %s", async (via) => {

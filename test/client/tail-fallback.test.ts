@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import type { TailOptions } from "../../src/client/tailing.ts";
+import type { TailOptions } from "../../src/client/live-reader.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { eventsOf, FakeServer, problem } from "./fake-server.ts";
 
@@ -13,7 +13,7 @@ beforeEach(() => {
   };
 });
 
-const tailOf = (server: FakeServer, options: TailOptions = {}) =>
+const readerOf = (server: FakeServer, options: TailOptions = {}) =>
   new Timberline(server.options).log("orders").tail({ from: "earliest", ...options });
 
 /** An event stream that has these pieces, and then stays open, or breaks. */
@@ -36,12 +36,12 @@ it.each([
   [{}, "cached", 0],
   [{ consistency: "linearizable" }, "linearizable", 1],
 ] as const)(
-  "a tail with %j of a crowded log reads %s, and opens %i sockets",
+  "a live reader with %j of a crowded log reads %s, and opens %i sockets",
   async (options, consistency, sockets) => {
     const server = new FakeServer();
     const page = { records: [], next: 0, tail: 0, complete: true, closed: false };
     server.answers.push(Response.json(page, { headers: { "Timberline-Crowded": "true" } }));
-    const records = tailOf(server, options)[Symbol.asyncIterator]();
+    const records = readerOf(server, options)[Symbol.asyncIterator]();
     const first = records.next();
     await vi.advanceTimersByTimeAsync(1_000);
     expect(server.requests.at(-1)?.url.searchParams.get("consistency")).toBe(consistency);
@@ -53,7 +53,7 @@ it.each([
   },
 );
 
-describe("a tail by server-sent events", () => {
+describe("a live reader by server-sent events", () => {
   const closed = 'id: 4\nevent: closed\ndata: {"next":4}\n\n';
   const whole = new TextEncoder().encode(eventsOf(1, 4) + closed);
   const cuts = Array.from(whole, (_, at) => [whole.slice(0, at), whole.slice(at)] as const);
@@ -67,7 +67,7 @@ describe("a tail by server-sent events", () => {
         server.isClosed = true;
         return stream(signal, [before], true);
       };
-      const records = Array.fromAsync(tailOf(server));
+      const records = Array.fromAsync(readerOf(server));
       await vi.runAllTimersAsync();
       expect((await records).map(({ json }) => json)).toEqual([0, 1, 2, 3]);
     }
@@ -78,7 +78,7 @@ describe("a tail by server-sent events", () => {
       const server = new FakeServer({ WebSocket: null });
       server.tail = 1;
       server.events = ({ signal }) => stream(signal, pieces);
-      expect((await Array.fromAsync(tailOf(server))).map(({ json }) => json)).toEqual([0, 1, 2, 3]);
+      expect((await Array.fromAsync(readerOf(server))).map(({ json }) => json)).toEqual([0, 1, 2, 3]);
       expect(server.requests.map(({ url }) => url.searchParams.get("from"))).toEqual(["earliest", "1"]);
     }
   });
@@ -88,7 +88,7 @@ it("ends when its signal is aborted, also if the given fetch ignores that", asyn
   const server = new FakeServer({ WebSocket: null });
   server.events = () => stream(null, []);
   const stop = new AbortController();
-  const next = tailOf(server, { signal: stop.signal })[Symbol.asyncIterator]().next();
+  const next = readerOf(server, { signal: stop.signal })[Symbol.asyncIterator]().next();
   await vi.advanceTimersByTimeAsync(0);
   expect(server.requests).toHaveLength(2);
   stop.abort(new Error("enough"));
@@ -98,7 +98,7 @@ it("ends when its signal is aborted, also if the given fetch ignores that", asyn
 describe("a connection that is dead", () => {
   it("is left for another one: a WebSocket that does not answer a ping", async () => {
     const server = new FakeServer();
-    const next = tailOf(server)[Symbol.asyncIterator]().next();
+    const next = readerOf(server)[Symbol.asyncIterator]().next();
     await vi.advanceTimersByTimeAsync(0);
     const [socket] = server.sockets;
     socket?.begin();
@@ -116,7 +116,7 @@ describe("a connection that is dead", () => {
   it("is left for another one: an event stream without keep-alives", async () => {
     const server = new FakeServer({ WebSocket: null });
     server.events = ({ signal }) => stream(signal, [new TextEncoder().encode("retry: 500\n\n")]);
-    const next = tailOf(server)[Symbol.asyncIterator]().next();
+    const next = readerOf(server)[Symbol.asyncIterator]().next();
     await vi.advanceTimersByTimeAsync(20_000);
     expect(server.requests).toHaveLength(2);
     server.tail = 1;
@@ -125,14 +125,14 @@ describe("a connection that is dead", () => {
   });
 });
 
-describe("the way of a tail", () => {
+describe("the way of a live reader", () => {
   const page = "application/json";
   const accepted = ({ requests }: FakeServer) => requests.map(({ headers }) => headers.get("Accept"));
 
   it("is another one if a proxy refuses WebSockets or holds back events, and the best again later", async () => {
     const server = new FakeServer();
     server.events = ({ signal }) => stream(signal, []);
-    const records = tailOf(server)[Symbol.asyncIterator]();
+    const records = readerOf(server)[Symbol.asyncIterator]();
     const next = records.next();
     await vi.advanceTimersByTimeAsync(0);
     server.sockets[0]?.lose();
@@ -148,7 +148,7 @@ describe("the way of a tail", () => {
 
   it("can be forced, if the runtime has it", async () => {
     const server = new FakeServer({ WebSocket: null });
-    await expect(Array.fromAsync(tailOf(server, { via: "websocket" }))).rejects.toThrow(TypeError);
+    await expect(Array.fromAsync(readerOf(server, { via: "websocket" }))).rejects.toThrow(TypeError);
   });
 });
 
@@ -163,7 +163,7 @@ it.each([
     const page = { records: [], next: 0, tail: 0, complete: true, closed: false };
     // The first renewal fails.
     server.answers.push(Response.json(page, { headers }), problem("forbidden", 403));
-    const records = tailOf(server)[Symbol.asyncIterator]();
+    const records = readerOf(server)[Symbol.asyncIterator]();
     void records.next();
     (await server.socket(0)).begin();
     await vi.advanceTimersByTimeAsync(9_000);

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
+import type { TailOptions } from "../../src/client/live-reader.ts";
 import type { Log } from "../../src/client/log.ts";
-import type { TailOptions } from "../../src/client/tailing.ts";
 import { Timberline } from "../../src/client/timberline.ts";
 import { FakeServer, problem } from "./fake-server.ts";
 
@@ -14,13 +14,13 @@ beforeEach(() => {
 const logOf = (server: FakeServer): Log => new Timberline(server.options).log("orders");
 const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, i) => i);
 
-/** The values of a tail that ends. */
+/** The values of a live reader that ends. */
 async function valuesOf(server: FakeServer, options: TailOptions = {}): Promise<readonly unknown[]> {
   const records = await Array.fromAsync(logOf(server).tail({ from: "earliest", ...options }));
   return records.map(({ json }) => json);
 }
 
-describe("a tail", () => {
+describe("a live reader", () => {
   it("goes on where it was through lost connections, and ends when the log is closed", async () => {
     const server = new FakeServer();
     server.tail = 2;
@@ -40,7 +40,7 @@ describe("a tail", () => {
     expect(third.url.searchParams.get("from")).toBe("6");
     third.begin();
     third.sayRecords(6, 7);
-    third.say({ tail: 0, kind: "closed", next: 7 });
+    third.say({ reader: 0, kind: "closed", next: 7 });
     expect(await values).toEqual(upTo(7));
     expect(server.sockets.map(({ isClosed }) => isClosed)).toEqual([true, true, true]);
   });
@@ -63,9 +63,9 @@ describe("a tail", () => {
     for (const [at, kind] of ["dropped", "unreadable"].entries()) {
       const socket = await server.socket(at);
       socket.begin();
-      socket.say({ tail: 0, kind });
+      socket.say({ reader: 0, kind });
     }
-    (await server.socket(2)).say({ tail: 0, kind: "closed", next: 0 });
+    (await server.socket(2)).say({ reader: 0, kind: "closed", next: 0 });
     expect(await values).toEqual([]);
     expect(server.sockets.every(({ isClosed }) => isClosed)).toBe(true);
   });
@@ -76,12 +76,12 @@ describe("a tail", () => {
     const socket = await trimmed.socket(0);
     trimmed.answers.push(problem("trimmed", 410, { earliest: 7, tail: 9 }));
     socket.begin();
-    socket.say({ tail: 0, kind: "trimmed", next: 0, earliest: 7 });
+    socket.say({ reader: 0, kind: "trimmed", next: 0, earliest: 7 });
     await expect(next).rejects.toMatchObject({ problem: { kind: "trimmed", earliest: 7 } });
 
     const deleted = new FakeServer();
     const never = valuesOf(deleted);
-    (await deleted.socket(0)).say({ tail: 0, kind: "deleted", next: 0 });
+    (await deleted.socket(0)).say({ reader: 0, kind: "deleted", next: 0 });
     await expect(never).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
     // The name may be that of another log by now.
     expect(deleted.requests).toHaveLength(1);
@@ -112,7 +112,7 @@ describe("a tail", () => {
     server.answers.push(problem("unauthorized", 401));
     socket.begin();
     socket.lose();
-    (await server.socket(1)).say({ tail: 0, kind: "closed", next: 0 });
+    (await server.socket(1)).say({ reader: 0, kind: "closed", next: 0 });
     expect(await values).toEqual([]);
     expect(tokens).toEqual(["", "token 1"]);
   });
@@ -172,13 +172,13 @@ describe("a reader", () => {
     socket.begin();
     for (const from of [0, 2, 4]) socket.sayRecords(from, from + 2, 200_000);
     await first;
-    // The window is larger than the credit that a tail begins with.
-    const window = [{ kind: "credit", tail: 0, bytes: 524_288 - 65_536 }];
+    // The window is larger than the credit that a live reader begins with.
+    const window = [{ kind: "credit", reader: 0, bytes: 524_288 - 65_536 }];
     expect(socket.sent).toEqual(window);
     await records.next();
     expect(socket.sent).toEqual(window);
     expect((await records.next()).value?.json).toBe(2);
-    expect(socket.sent).toEqual([...window, { kind: "credit", tail: 0, bytes: 200_000 }]);
+    expect(socket.sent).toEqual([...window, { kind: "credit", reader: 0, bytes: 200_000 }]);
     await records.return?.();
   });
 

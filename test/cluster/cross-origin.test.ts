@@ -83,7 +83,7 @@ describe("a local cluster without a secret", () => {
     const foreign = new Socket(cluster.url, "/v1/sessions", { Origin: others });
     expect(await foreign.untilClosed()).toMatchObject({ code: 1006 });
     const neighbour = new Socket(cluster.url, "/v1/sessions", { Origin: "http://localhost:5173" });
-    expect(await neighbour.until("welcome")).toHaveProperty("tails_max");
+    expect(await neighbour.until("welcome")).toHaveProperty("readers_max");
     neighbour.close();
   });
 });

@@ -14,8 +14,8 @@ const data = "\u0001".repeat(1_000_000);
 /** A masked close frame without a code (RFC 6455 §5.5.1). */
 const closeFrame = Uint8Array.of(0x88, 0x80, 0, 0, 0, 0);
 
-/** Opens a tail whose client does not read; null: it is refused. */
-function openTail(log: string, token: string): Promise<Socket | null> {
+/** Opens a live reader whose client does not read; null: it is refused. */
+function openReader(log: string, token: string): Promise<Socket | null> {
   const headers = {
     Authorization: `Bearer ${token}`,
     Connection: "Upgrade",
@@ -44,7 +44,7 @@ test.each(["open", "closed"])(
     await own.append({ data });
     const sockets: Socket[] = [];
     for (let attempt = 0; attempt < 8; attempt += 1) {
-      const socket = await openTail(log, token);
+      const socket = await openReader(log, token);
       if (socket === null) continue;
       sockets.push(socket);
       await expect.poll(() => socket.bytesRead).toBeGreaterThan(10_000);
@@ -53,6 +53,6 @@ test.each(["open", "closed"])(
     for (const socket of sockets) socket.destroy();
     // Three pages fill the room.
     expect(sockets.length).toBeLessThan(6);
-    await expect.poll(async () => (await openTail(log, token))?.destroy()).toBeDefined();
+    await expect.poll(async () => (await openReader(log, token))?.destroy()).toBeDefined();
   },
 );

@@ -133,7 +133,7 @@ test("TanStack AI's clients share a chat, and one resumes it from a snapshot", a
     await expect.poll(() => textsOf(client)).toEqual(["Why?", whole]);
 });
 
-test("StreamDB confirms a write, and followers of both kinds and a latecomer get the same rows", async () => {
+test("StreamDB confirms a write, and live readers of both kinds and a latecomer get the same rows", async () => {
   const schema = z.object({ id: z.string(), title: z.string() });
   const state = createStateSchema({ todos: { schema, type: "todo", primaryKey: "id" } });
   const target = { url: urlOf("todos"), contentType: "application/json" };
@@ -145,18 +145,18 @@ test("StreamDB confirms a write, and followers of both kinds and a latecomer get
     await db.preload();
     return db;
   };
-  const [writer, follower] = [await open("sse"), await open("long-poll")];
+  const [writer, reader] = [await open("sse"), await open("long-poll")];
   const titlesOf = (db: typeof writer) => db.collections.todos.toArray.map(({ title }) => title).toSorted();
   const write = (event: unknown) => writer.stream.append(JSON.stringify(event));
 
   for (const id of ["a", "b", "c"]) await write(state.todos.insert({ value: { id, title: id } }));
-  await expect.poll(() => titlesOf(follower)).toEqual(["a", "b", "c"]);
+  await expect.poll(() => titlesOf(reader)).toEqual(["a", "b", "c"]);
   await crash();
   await write(state.todos.delete({ key: "b" }));
   await write(state.todos.update({ value: { id: "c", title: "changed" }, headers: { txid: "last" } }));
   await writer.utils.awaitTxId("last", 30_000);
   expect(titlesOf(writer)).toEqual(["a", "changed"]);
-  await expect.poll(() => titlesOf(follower)).toEqual(["a", "changed"]);
+  await expect.poll(() => titlesOf(reader)).toEqual(["a", "changed"]);
   expect(titlesOf(await open("sse"))).toEqual(["a", "changed"]);
 });
 

@@ -27,32 +27,32 @@ function archived() {
   const incarnation = node.host.storage.view(toIndex(1_000)).incarnation("a");
   if (incarnation?.state.archived !== 2) throw new Error("the records are not archived");
   const bounds = { pageRecords: 1, pageBytes: 1, roundBytes: 1_000_000, stallMs: 30_000 };
-  const tails = new FanOut(() => node.node.replica, node.host, bounds);
+  const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
   const read = (tenant: string, timeoutMs?: number) => {
     const request = page({ at: "earliest" });
     const query = { ...request.query, recordsMax: 1 };
     return node.ask({ ...request, query, tenant }, timeoutMs);
   };
-  return { node, bucket, tails, read, log: incarnation.id, gets: vi.spyOn(bucket, "get") };
+  return { node, bucket, fanOut, read, log: incarnation.id, gets: vi.spyOn(bucket, "get") };
 }
 
-it("ten thousand tails that wait for the same block of the archive all get it", () => {
-  const { node, bucket, tails, log } = archived();
+it("ten thousand live readers that wait for the same block of the archive all get it", () => {
+  const { node, bucket, fanOut, log } = archived();
   const listeners = Array.from({ length: 10_000 }, () => new Listener(log, { credit: 1 }));
-  for (const listener of listeners) tails.join(listener);
-  tails.settled();
+  for (const listener of listeners) fanOut.join(listener);
+  fanOut.settled();
   bucket.settle();
   for (let ms = 0; ms < 2_000; ms += 1) node.host.pass(1);
   expect(listeners.filter(({ seqs }) => seqs.length !== 1)).toHaveLength(0);
 });
 
-it("a tail waits for the archive once, however often it gets credit", () => {
-  const { tails, log, gets } = archived();
+it("a live reader waits for the archive once, however often it gets credit", () => {
+  const { fanOut, log, gets } = archived();
   const listener = new Listener(log);
-  tails.join(listener);
+  fanOut.join(listener);
   for (let times = 0; times < 10; times += 1) {
-    tails.grant(listener, 1);
-    tails.settled();
+    fanOut.grant(listener, 1);
+    fanOut.settled();
   }
   expect(gets).toHaveBeenCalledOnce();
 });
@@ -86,10 +86,10 @@ it("a tenant pays for the whole block that is fetched for one small record", () 
 });
 
 it("a reader that has paid for a block gets it at once, before other blocks can take its place", () => {
-  const { node, bucket, tails, log, read } = archived();
+  const { node, bucket, fanOut, log, read } = archived();
   const listener = Object.assign(new Listener(log), { tenant: "a" });
-  tails.join(listener);
-  tails.settled();
+  fanOut.join(listener);
+  fanOut.settled();
   const reads = Array.from({ length: 10 }, () => read("a"));
   node.node.replica?.limiter.charge("a", 1_000);
   bucket.settle();

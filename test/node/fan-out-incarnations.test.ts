@@ -19,7 +19,7 @@ const compacting = {
   trailingEntries: 3,
   obsoleteRowsMax: 5,
 };
-const tailOptions = {
+const fanOutOptions = {
   pageRecords: 3,
   pageBytes: 100,
   roundBytes: 60,
@@ -76,17 +76,17 @@ const anyStep = fc.oneof(
 );
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
-/** A subscriber of one incarnation of a log at a node, and where it began. */
-class Follower extends Listener {
+/** A live reader of one incarnation of a log at a node, and where it began. */
+class Reader extends Listener {
   readonly start = this.position.next;
 }
 
-/** Logs that are created, changed and deleted, and their subscribers. */
+/** Logs that are created, changed and deleted, and their live readers. */
 class Scene {
-  readonly followers: Follower[] = [];
+  readonly readers: Reader[] = [];
   readonly #trio = new Trio(compacting);
   readonly #clock = new FakeHost();
-  #tails = this.#opened();
+  #fanOut = this.#opened();
   #appends = 0;
   /** Every committed record that a node has ever shown, by incarnation and sequence number. */
   readonly #shown = new Map<string, number | undefined>();
@@ -104,32 +104,32 @@ class Scene {
     else if ("elect" in step)
       this.#trio.elect(step.elect, ({ from, to }) => ![from, to].some((it) => it === step.without));
     else if ("restart" in step) this.#restart(step.restart);
-    else if ("forget" in step) this.#tails = this.#opened();
-    else if ("grant" in step) this.#grant(this.followers[step.grant], step.bytes);
+    else if ("forget" in step) this.#fanOut = this.#opened();
+    else if ("grant" in step) this.#grant(this.readers[step.grant], step.bytes);
     else if ("follow" in step) this.#follow(step.follow, step.share / 100, step.credit);
     else this.#pass(step.pass);
     this.#look();
   }
 
-  /** A leader serves and all nodes know what is committed; then the subscribers get all that they want. */
+  /** A leader serves and all nodes know what is committed; then the live readers get all that they want. */
   end(): void {
     while (!this.#isServed()) for (const candidate of everyNode) this.#trio.elect(candidate);
     this.#look();
     for (let round = 0; round < 100; round += 1) {
-      // A subscriber with credit must have got everything by itself.
-      for (const follower of this.followers) if (follower.position.credit <= 0) this.#grant(follower, 1_000);
-      this.#tails.settled();
+      // A live reader with credit must have got everything by itself.
+      for (const reader of this.readers) if (reader.position.credit <= 0) this.#grant(reader, 1_000);
+      this.#fanOut.settled();
       this.#clock.pass(200);
     }
   }
 
   /** What is committed of an incarnation that goes on; null for one that is over. */
-  present({ position: { name, log } }: Follower): Page | null {
+  present({ position: { name, log } }: Reader): Page | null {
     const page = this.#page(here, name);
     return page?.log === log ? page : null;
   }
 
-  shown({ position: { log } }: Follower, seq: number): number | undefined {
+  shown({ position: { log } }: Reader, seq: number): number | undefined {
     return this.#shown.get(`${log}:${seq}`);
   }
 
@@ -142,7 +142,7 @@ class Scene {
 
   /** All that a node shows is what others show, and showed, of the same incarnation. */
   #look(): boolean {
-    this.#tails.settled();
+    this.#fanOut.settled();
     for (const page of everyNode.flatMap((node) => names.map((log) => this.#page(node, log)))) {
       for (const { seq, byte } of page === null ? [] : recordsIn(page)) {
         const key = `${page?.log}:${seq}`;
@@ -164,16 +164,16 @@ class Scene {
 
   #follow(log: string, share: number, credit: number): void {
     const page = this.#page(here, log);
-    if (page === null || this.followers.length > 11) return;
+    if (page === null || this.readers.length > 11) return;
     const next = toSeq(page.earliest + Math.floor((page.tail - page.earliest) * share));
     const minIndex = toIndex(this.#trio.node(here).status()?.commitIndex ?? 0);
-    const follower = new Follower(page.log, { name: log, next, credit, minIndex });
-    this.followers.push(follower);
-    this.#tails.join(follower);
+    const reader = new Reader(page.log, { name: log, next, credit, minIndex });
+    this.readers.push(reader);
+    this.#fanOut.join(reader);
   }
 
-  #grant(follower: Follower | undefined, bytes: number): void {
-    if (follower?.ended === null) this.#tails.grant(follower, bytes);
+  #grant(reader: Reader | undefined, bytes: number): void {
+    if (reader?.ended === null) this.#fanOut.grant(reader, bytes);
   }
 
   #beat(): void {
@@ -189,18 +189,18 @@ class Scene {
   #restart(node: NodeId): void {
     this.#trio.kill(node);
     this.#trio.restart(node);
-    if (node === here) this.#tails = this.#opened();
+    if (node === here) this.#fanOut = this.#opened();
   }
 
-  /** Only the positions of the subscribers are left. */
+  /** Only the positions of the live readers are left. */
   #opened(): FanOut {
     this.#clock.forget();
-    const tails = new FanOut(() => this.#trio.node(here).replica, this.#clock, tailOptions);
-    for (const follower of this.followers.filter(({ ended }) => ended === null)) {
-      follower.position = structuredClone(follower.position);
-      tails.join(follower);
+    const fanOut = new FanOut(() => this.#trio.node(here).replica, this.#clock, fanOutOptions);
+    for (const reader of this.readers.filter(({ ended }) => ended === null)) {
+      reader.position = structuredClone(reader.position);
+      fanOut.join(reader);
     }
-    return tails;
+    return fanOut;
   }
 
   /** Whether a node leads, and all have heard of it. */
@@ -213,9 +213,9 @@ class Scene {
   }
 }
 
-/** A subscriber that is still there has all of an incarnation that goes on, and an end is told if there is one. */
-function expectRightEnd(follower: Follower, incarnation: Page | null): void {
-  const { position, ended } = follower;
+/** A live reader that is still there has all of an incarnation that goes on, and an end is told if there is one. */
+function expectRightEnd(reader: Reader, incarnation: Page | null): void {
+  const { position, ended } = reader;
   switch (ended?.kind) {
     case undefined:
       expect(incarnation).toMatchObject({ tail: position.next, state: { closed: false } });
@@ -233,19 +233,18 @@ function expectRightEnd(follower: Follower, incarnation: Page | null): void {
   }
 }
 
-it("whatever happens to logs and nodes, a subscriber of an incarnation sees its records once and in order, and hears of its end", () => {
+it("whatever happens to logs and nodes, a live reader of an incarnation sees its records once and in order, and hears of its end", () => {
   fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 100 }), (steps) => {
       const scene = new Scene();
       for (const step of steps) scene.take(step);
       scene.end();
-      for (const follower of scene.followers) {
-        const { start, got, seqs, position } = follower;
+      for (const reader of scene.readers) {
+        const { start, got, seqs, position } = reader;
         expect(seqs).toEqual(upTo(seqs.length).map((at) => start + at));
         expect(position.next).toBe(start + seqs.length);
-        for (const { seq, byte } of got.flat())
-          expect([seq, byte]).toEqual([seq, scene.shown(follower, seq)]);
-        expectRightEnd(follower, scene.present(follower));
+        for (const { seq, byte } of got.flat()) expect([seq, byte]).toEqual([seq, scene.shown(reader, seq)]);
+        expectRightEnd(reader, scene.present(reader));
       }
     }),
     { numRuns: 100 },

@@ -20,23 +20,23 @@ const here = 2;
 
 const id = fc.constantFrom(1, 2, 3);
 
-/** What may happen between two checks of the subscribers. */
+/** What may happen between two checks of the live readers. */
 const anyStep = fc.oneof(
   { weight: 6, arbitrary: fc.record({ append: id, count: fc.integer({ min: 1, max: 4 }) }) },
   { weight: 4, arbitrary: fc.record({ deliver: fc.boolean() }) },
-  { weight: 2, arbitrary: fc.record({ forget: fc.constantFrom("object", "tails") }) },
+  { weight: 2, arbitrary: fc.record({ forget: fc.constantFrom("object", "fanOut") }) },
   { weight: 2, arbitrary: fc.record({ elect: id, without: fc.option(id) }) },
   { weight: 4, arbitrary: fc.record({ grant: fc.nat(2), bytes: fc.integer({ min: 1, max: 300 }) }) },
   { weight: 3, arbitrary: fc.record({ pass: fc.nat(50) }) },
 );
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
-/** Three subscribers of the log "a" at a node that may lead, lag behind, and lose its memory. */
+/** Three live readers of the log "a" at a node that may lead, lag behind, and lose its memory. */
 class Scene {
   readonly trio = new Trio();
   readonly listeners: readonly Listener[];
   readonly #clock = new FakeHost();
-  #tails: FanOut;
+  #fanOut: FanOut;
   #appends = 0;
 
   constructor() {
@@ -51,7 +51,7 @@ class Scene {
       new Listener(log, { minIndex, credit: 0 }),
       new Listener(log, { minIndex, next: toSeq(5), credit: 50 }),
     ];
-    this.#tails = this.#opened();
+    this.#fanOut = this.#opened();
   }
 
   take(step: Step): void {
@@ -62,16 +62,16 @@ class Scene {
       this.trio.elect(step.elect, ({ from, to }) => ![from, to].some((it) => it === step.without));
     else if ("grant" in step) this.#grant(step.grant, step.bytes);
     else this.#clock.pass(step.pass);
-    this.#tails.settled();
+    this.#fanOut.settled();
   }
 
-  /** A leader serves and all nodes know what is committed; then the subscribers get all that they want. */
+  /** A leader serves and all nodes know what is committed; then the live readers get all that they want. */
   end(): void {
     // A node that lacks entries can't win.
     while (!this.#isServed()) for (const candidate of [1, 2, 3]) this.trio.elect(candidate);
     for (let round = 0; round < 200; round += 1) {
       for (const listener of this.listeners.keys()) this.#grant(listener, 1_000);
-      this.#tails.settled();
+      this.#fanOut.settled();
       this.#clock.pass(100);
     }
   }
@@ -107,37 +107,37 @@ class Scene {
 
   #deliver(passes: () => boolean): void {
     this.trio.run(() => {
-      this.#tails.settled();
+      this.#fanOut.settled();
       return passes();
     });
   }
 
-  /** Only the positions of the subscribers are left. */
+  /** Only the positions of the live readers are left. */
   #forget(withNode: boolean): void {
     if (withNode) {
       this.trio.kill(here);
       this.trio.restart(here);
     }
     this.#clock.forget();
-    this.#tails = this.#opened();
+    this.#fanOut = this.#opened();
   }
 
   #opened(): FanOut {
-    const tails = new FanOut(() => this.trio.node(here).replica, this.#clock, options);
+    const fanOut = new FanOut(() => this.trio.node(here).replica, this.#clock, options);
     for (const listener of this.listeners) {
       listener.position = structuredClone(listener.position);
-      tails.join(listener);
+      fanOut.join(listener);
     }
-    return tails;
+    return fanOut;
   }
 
   #grant(at: number, bytes: number): void {
     const listener = this.listeners[at];
-    if (listener !== undefined) this.#tails.grant(listener, bytes);
+    if (listener !== undefined) this.#fanOut.grant(listener, bytes);
   }
 }
 
-it("whatever happens to nodes and messages, a subscriber sees what is committed, once and in order", () => {
+it("whatever happens to nodes and messages, a live reader sees what is committed, once and in order", () => {
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
       const scene = new Scene();

@@ -5,7 +5,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Replica } from "../../src/node/reading/replica.ts";
 import { StorageError } from "../../src/node/storage/contract.ts";
-import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
@@ -13,12 +13,12 @@ import { appendTo } from "./storage/fixture.ts";
 const options = { pageRecords: 10, pageBytes: 200, roundBytes: 2_000, stallMs: 5_000 };
 
 let leader: Leader;
-let tails: FanOut;
+let fanOut: FanOut;
 let log: LogId;
 beforeEach(() => {
   leader = new Leader([1]);
   leader.host.flush();
-  tails = new FanOut(() => leader.node.replica, leader.host, options);
+  fanOut = new FanOut(() => leader.node.replica, leader.host, options);
   log = created();
 });
 
@@ -31,18 +31,18 @@ function created(name = "a"): LogId {
   return toIndex(leader.node.status()?.lastIndex ?? 0);
 }
 
-/** Carries out a command, and notifies the subscribers. */
+/** Carries out a command, and notifies the live readers. */
 function run(command: Command): void {
   leader.run({ kind: "command", command });
-  tails.settled();
+  fanOut.settled();
 }
 
 const append = (count = 1): void => run(appendTo("a", { count }));
 
-function listen(parts: Partial<TailPosition> = {}): Listener {
+function listen(parts: Partial<ReaderPosition> = {}): Listener {
   const listener = new Listener(log, parts);
-  tails.join(listener);
-  tails.settled();
+  fanOut.join(listener);
+  fanOut.settled();
   return listener;
 }
 
@@ -57,7 +57,7 @@ const replica = (): Replica => {
   return replica;
 };
 
-describe("a subscriber of a log", () => {
+describe("a live reader of a log", () => {
   it("gets what is there, then what comes, each record once and in order", () => {
     append(3);
     const listener = listen();
@@ -85,7 +85,7 @@ describe("a subscriber of a log", () => {
 
   it("gets nothing once it has left", () => {
     const listener = listen();
-    tails.leave(listener);
+    fanOut.leave(listener);
     append();
     settle();
     expect(listener.pages).toEqual([]);
@@ -118,7 +118,7 @@ describe("a subscriber of a log", () => {
   });
 });
 
-describe("many subscribers of one log", () => {
+describe("many live readers of one log", () => {
   it("cost one read for each position where some of them are", () => {
     const together = upTo(50).map(() => listen());
     const behind = listen({ credit: 0 });
@@ -127,7 +127,7 @@ describe("many subscribers of one log", () => {
     settle();
     expect(together.map(({ seqs }) => seqs)).toEqual(together.map(() => [0]));
     expect(read).toHaveBeenCalledTimes(1);
-    tails.grant(behind, 1_000);
+    fanOut.grant(behind, 1_000);
     append();
     settle();
     expect(behind.seqs).toEqual([0, 1]);
@@ -147,7 +147,7 @@ describe("many subscribers of one log", () => {
 
   it("get their pages in small rounds, between which other events have their turn", () => {
     const together = upTo(200).map(() => new Listener(log));
-    for (const listener of together) tails.join(listener);
+    for (const listener of together) fanOut.join(listener);
     append();
     const served = (): number => together.filter(({ pages }) => pages.length > 0).length;
     expect(served()).toBe(64);
@@ -172,8 +172,8 @@ describe("many subscribers of one log", () => {
     append(12);
     run(appendTo("a", { bytes: 300 }));
     const all = upTo(60).map((at) => new Listener(log, { next: toSeq(at % 2) }));
-    for (const listener of all) tails.join(listener);
-    tails.settled();
+    for (const listener of all) fanOut.join(listener);
+    fanOut.settled();
     const served = () => all.filter(({ pages }) => pages.length > 0).length;
     const first = served();
     expect(first).toBeGreaterThan(0);
@@ -214,8 +214,8 @@ describe("credit", () => {
     append(4);
     settle();
     for (let round = 0; round < 5; round += 1) {
-      tails.grant(listener, 1 - listener.position.credit);
-      tails.settled();
+      fanOut.grant(listener, 1 - listener.position.credit);
+      fanOut.settled();
       settle();
     }
     expect(listener.pages.map(({ length }) => length)).toEqual([10, 10, 5, 4]);
@@ -231,7 +231,7 @@ describe("credit", () => {
   });
 });
 
-describe("a subscriber that gives no credit for too long", () => {
+describe("a live reader that gives no credit for too long", () => {
   it("is dropped when there are new records, and hears where to go on", () => {
     const listener = listen({ credit: 1 });
     append();
@@ -246,8 +246,8 @@ describe("a subscriber that gives no credit for too long", () => {
 
   it("is not for the time before there was something for it", () => {
     const [none, little] = [listen({ credit: 0 }), listen({ credit: -100 })];
-    tails.grant(little, 1);
-    tails.settled();
+    fanOut.grant(little, 1);
+    fanOut.settled();
     leader.host.pass(10 * options.stallMs);
     append();
     expect([none.ended, little.ended]).toEqual([null, null]);
@@ -262,8 +262,8 @@ describe("a subscriber that gives no credit for too long", () => {
     settle();
     append();
     leader.host.pass(options.stallMs - 1);
-    tails.grant(listener, 1 - listener.position.credit);
-    tails.settled();
+    fanOut.grant(listener, 1 - listener.position.credit);
+    fanOut.settled();
     settle();
     expect(listener.seqs).toEqual([0, 1]);
     leader.host.pass(10 * options.stallMs);
@@ -272,7 +272,7 @@ describe("a subscriber that gives no credit for too long", () => {
   });
 });
 
-describe("a tail ends", () => {
+describe("a live reader ends", () => {
   it("with a closed log, after the last record", () => {
     append(12);
     const listener = listen();
@@ -315,7 +315,7 @@ describe("a tail ends", () => {
     append(5);
     settle();
     run({ kind: "trim", name: "a", before: 3 });
-    tails.grant(slow, 1_000);
+    fanOut.grant(slow, 1_000);
     append();
     settle();
     expect(slow.ended).toEqual({ kind: "trimmed", earliest: 3 });
@@ -338,14 +338,14 @@ describe("a tail ends", () => {
   });
 });
 
-describe("a subscriber that leaves while it is served", () => {
+describe("a live reader that leaves while it is served", () => {
   it("takes others with it that have had their turn, and those that have not", () => {
     const session = [new Listener(log), new Listener(log), new Listener(log)];
-    for (const listener of session) tails.join(listener);
+    for (const listener of session) fanOut.join(listener);
     const [first] = session;
-    if (first === undefined) throw new Error("there is no subscriber");
+    if (first === undefined) throw new Error("there is no live reader");
     first.send = () => {
-      for (const listener of session) tails.leave(listener);
+      for (const listener of session) fanOut.leave(listener);
       return 1;
     };
     append(12);

@@ -1,8 +1,8 @@
 import { decodeRecords } from "../../src/core/log/records.ts";
 import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import type { Subscriber } from "../../src/node/reading/replica.ts";
-import type { TailEnd, TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import type { LiveReader } from "../../src/node/reading/replica.ts";
+import type { ReaderEnd, ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import type { Page } from "../../src/protocol/transport/requests.ts";
 
 interface Got {
@@ -11,14 +11,14 @@ interface Got {
   readonly byte: number | undefined;
 }
 
-/** A subscriber of a log in a test, which keeps what it got. */
-export class Listener implements Subscriber {
+/** A live reader of a log in a test, which keeps what it got. */
+export class Listener implements LiveReader {
   tenant = "";
-  position: TailPosition;
+  position: ReaderPosition;
   readonly got: Got[][] = [];
-  ended: TailEnd | null = null;
+  ended: ReaderEnd | null = null;
 
-  constructor(log: LogId, parts: Partial<TailPosition> = {}) {
+  constructor(log: LogId, parts: Partial<ReaderPosition> = {}) {
     const fresh = { name: "a", next: toSeq(0), credit: 1_000_000, minIndex: toIndex(0), stalledAt: null };
     this.position = { ...fresh, log, ...parts };
   }
@@ -40,7 +40,7 @@ export class Listener implements Subscriber {
     return this.pages.flat();
   }
 
-  move(position: TailPosition): void {
+  move(position: ReaderPosition): void {
     this.position = position;
   }
 
@@ -49,7 +49,7 @@ export class Listener implements Subscriber {
     return page.batches.reduce((sum, { records }) => sum + records.length, 0);
   }
 
-  end(why: TailEnd): void {
+  end(why: ReaderEnd): void {
     this.ended = why;
   }
 }

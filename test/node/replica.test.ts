@@ -12,7 +12,7 @@ import { Listener } from "./follower.ts";
 import { options } from "./leader.ts";
 import { appendTo, command, configuration, madeLog, noop } from "./storage/fixture.ts";
 
-const tailOptions = {
+const fanOutOptions = {
   pageRecords: 10,
   pageBytes: 1_000,
   roundBytes: 10_000,
@@ -23,30 +23,30 @@ const log: LogId = toIndex(1);
 
 const made = command(1, madeLog("a", 0, 1));
 
-/** A follower, and subscribers of logs at it. Its host outlives it. */
+/** A follower, and live readers of logs at it. Its host outlives it. */
 class Follower {
   readonly host: FakeHost;
   readonly node: Node;
-  readonly tails: FanOut;
+  readonly fanOut: FanOut;
 
   constructor(host = new FakeHost()) {
     this.host = host;
     this.node = host.bootstrap(2, ["weur", "weur", "weur"], options);
-    this.tails = new FanOut(() => this.node.replica, host, tailOptions);
+    this.fanOut = new FanOut(() => this.node.replica, host, fanOutOptions);
   }
 
   hear(...messages: readonly Message[]): void {
     for (const message of messages) {
       this.node.receive([message], () => {});
-      this.tails.settled();
+      this.fanOut.settled();
     }
     this.host.pass(100);
   }
 
   listen(next = 0): Listener {
     const listener = new Listener(log, { next: toSeq(next) });
-    this.tails.join(listener);
-    this.tails.settled();
+    this.fanOut.join(listener);
+    this.fanOut.settled();
     return listener;
   }
 

@@ -182,37 +182,37 @@ describe("the time of a node", () => {
     expect(polls.flat()).toMatchObject(polls.map(() => ({ result: { next: 1 } })));
   });
 
-  it("goes to a tenant's tails by its quota: another tenant's tail does not wait behind them, and one that left gets nothing", () => {
+  it("goes to a tenant's live readers by its quota: another tenant's live reader does not wait behind them, and one that left gets nothing", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
-    const tails = new FanOut(() => node.node.replica, node.host, bounds);
+    const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
     const listen = (tenant: string): Listener => Object.assign(new Listener(node.lastIndex), { tenant });
     const [many, leaving, other] = [Array.from({ length: 200 }, () => listen("a")), listen("a"), listen("b")];
     node.send(appendTo("a", { bytes: 500_000 }));
-    for (const listener of [...many, leaving, other]) tails.join(listener);
-    tails.settled();
+    for (const listener of [...many, leaving, other]) fanOut.join(listener);
+    fanOut.settled();
     node.pass(5);
     expect(other.seqs).toEqual([0]);
     expect(many.flatMap(({ seqs }) => seqs).length).toBeLessThan(50);
-    tails.leave(leaving);
+    fanOut.leave(leaving);
     node.pass(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
     expect(leaving.seqs).toEqual([]);
   });
 
-  it("is not asked for again, at each commit, for tails that wait for it", () => {
+  it("is not asked for again, at each commit, for live readers that wait for it", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
-    const tails = new FanOut(() => node.node.replica, node.host, bounds);
+    const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
     const many = Array.from({ length: 200 }, () =>
       Object.assign(new Listener(node.lastIndex), { tenant: "a" }),
     );
     node.node.replica?.limiter.charge("a", 1_000);
-    for (const listener of many) tails.join(listener);
-    tails.settled();
+    for (const listener of many) fanOut.join(listener);
+    fanOut.settled();
     using asked = vi.spyOn(RateLimiter.prototype, "mustWait");
     node.send(appendTo("a"));
-    tails.settled();
+    fanOut.settled();
     expect(asked.mock.calls.filter(([tenant]) => tenant === "a")).toEqual([]);
     node.pass(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));

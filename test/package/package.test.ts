@@ -113,7 +113,7 @@ test("a local rehearsal takes every step", async () => {
   expect(text.match(/^.* \| not run/gm)).toEqual(["| pause: a whole region | not run"]);
   expect(text).not.toMatch(/NaN|undefined|[0-9a-f]{32}/);
   for (const check of [
-    "writers and tails",
+    "writers and live readers",
     "cache",
     "wake from sleep",
     "new leader after a reset",

@@ -3,10 +3,10 @@ import { readsOfCrowd } from "./crowd.ts";
 
 const USAGE = `Usage: npm run check:crowd -- [options]
 
-Simulated followers poll one log through the real Worker, first without the cache and then with its stand-in.
+Simulated live readers poll one log through the real Worker, first without the cache and then with its stand-in.
 Prints how many requests reach the nodes. The default size takes about ten minutes.
 
-  --followers N  How many follow the log (default 10000)
+  --readers N    How many follow the log (default 10000)
   --records N    How many records come, one at a time (default 100)
   --streams      They poll by Durable Streams, and not by the native API
   --help         Show this`;
@@ -14,16 +14,16 @@ Prints how many requests reach the nodes. The default size takes about ten minut
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
-      followers: { type: "string", default: "10000" },
+      readers: { type: "string", default: "10000" },
       records: { type: "string", default: "100" },
       streams: { type: "boolean", default: false },
     },
   });
-  const followers = integerOption("followers", values.followers, 1, 100_000);
+  const readers = integerOption("readers", values.readers, 1, 100_000);
   const records = integerOption("records", values.records, 1, 10_000);
   const protocol = values.streams ? "streams" : "native";
   for (const isCached of [false, true]) {
-    const reads = await readsOfCrowd({ followers, records, protocol, isCached });
+    const reads = await readsOfCrowd({ readers, records, protocol, isCached });
     console.log(
       `${isCached ? "with" : "without"} the cache: ${reads.toLocaleString("en")} requests at the nodes`,
     );

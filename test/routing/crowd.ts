@@ -61,17 +61,17 @@ const polls = {
 };
 
 export interface Crowd {
-  readonly followers: number;
+  readonly readers: number;
   readonly records: number;
   readonly protocol: keyof typeof polls;
   readonly isCached: boolean;
 }
 
 /**
- * Simulated followers poll one log through the real Worker. A record comes each half second, when all of them wait. Returns how
- * many reads reached a node. Throws unless each follower gets each record, alone and in order.
+ * Simulated live readers poll one log through the real Worker. A record comes each half second, when all of them wait. Returns how
+ * many reads reached a node. Throws unless each live reader gets each record, alone and in order.
  */
-export async function readsOfCrowd({ followers, records, protocol, isCached }: Crowd): Promise<number> {
+export async function readsOfCrowd({ readers, records, protocol, isCached }: Crowd): Promise<number> {
   const nodes = new WaitingNodes();
   const world = { nodes: () => nodes, now: () => nodes.clock, random: () => 0.5, sleep: async () => {} };
   const env = { LOCAL: "on" };
@@ -90,7 +90,7 @@ export async function readsOfCrowd({ followers, records, protocol, isCached }: C
   await send(protocol === "native" ? "logs/a/records" : "stream/a");
   nodes.reads = 0;
   for (let seq = 0; seq < records; seq += 1) {
-    const polled = Promise.all(Array.from({ length: followers }, () => poll(seq)));
+    const polled = Promise.all(Array.from({ length: readers }, () => poll(seq)));
     await setImmediate();
     nodes.clock += 500;
     await send("stream/a", { method: "POST", headers, body: `record ${seq}` });

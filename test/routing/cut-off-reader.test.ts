@@ -37,7 +37,7 @@ test.each(waits)("%s does so too if the client's location is not known", async (
   expect(socketsAt(api)).toEqual(new Set(readAt(api)));
 });
 
-test("a tail does not begin at the node that failed to confirm its first page", async () => {
+test("a live reader does not begin at the node that failed to confirm its first page", async () => {
   const api = await withNodeCutOff();
   const init = { cf: nearNode3, headers: { Accept: "text/event-stream" } };
   await (await api.request("GET", "/v1/logs/a/records?from=1", init)).body?.cancel();

@@ -63,14 +63,14 @@ export abstract class Conversation {
   }
 
   /** The texts of all records so far, in the order in which they came. */
-  texts(tail: number): readonly string[] {
-    const mine = this.of("records").filter((message) => message.tail === tail);
+  texts(reader: number): readonly string[] {
+    const mine = this.of("records").filter((message) => message.reader === reader);
     return mine.flatMap(({ records }) => records.map(({ data }: { data: string }) => data));
   }
 
-  async untilTexts(tail: number, count: number): Promise<readonly string[]> {
+  async untilTexts(reader: number, count: number): Promise<readonly string[]> {
     return vi.waitFor(() => {
-      const texts = this.texts(tail);
+      const texts = this.texts(reader);
       if (texts.length < count) throw new Error(`only ${texts.length} records`);
       return texts;
     }, this.#patience);

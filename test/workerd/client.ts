@@ -1,5 +1,5 @@
 import { everything } from "../../src/protocol/auth/grant.ts";
-import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { encodeOpening, type SocketOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
@@ -28,8 +28,8 @@ export class Client extends Conversation {
   }
 
   /** A socket that follows one log. */
-  static follow(cluster: TestCluster, id: number, position: TailPosition): Promise<Client> {
-    return Client.open(cluster, id, { kind: "tail", grant: { ...everything, actions: [] }, position });
+  static follow(cluster: TestCluster, id: number, position: ReaderPosition): Promise<Client> {
+    return Client.open(cluster, id, { kind: "follow", grant: { ...everything, actions: [] }, position });
   }
 
   close(): void {

@@ -53,11 +53,11 @@ it("a session does what its token allows, and nothing else", async () => {
   const client = await opened("/v1/sessions", await token(["append"], "mine"));
   client.say({ kind: "append", id: 1, log: "mine", records: [{ data: "x" }] });
   client.say({ kind: "append", id: 2, log: "other", records: [{ data: "x" }] });
-  client.say({ kind: "tail", tail: 3, log: "mine" });
+  client.say({ kind: "follow", reader: 3, log: "mine" });
   await client.until("error", 2);
   const answers = client.said
     .slice(1)
-    .map(({ kind, id, tail, problem }) => [kind, id ?? tail, problem?.type]);
+    .map(({ kind, id, reader, problem }) => [kind, id ?? reader, problem?.type]);
   expect(answers).toEqual([
     ["appended", 1, undefined],
     ["error", 2, "/problems/forbidden"],
@@ -65,7 +65,7 @@ it("a session does what its token allows, and nothing else", async () => {
   ]);
 });
 
-it("a tail reads, and does not append, though its token might", async () => {
+it("a live reader reads, and does not append, though its token might", async () => {
   const client = await opened("/v1/logs/mine/records", await token(["read", "append"], "mine"));
   await client.until("records");
   client.say({ kind: "append", id: 1, log: "mine", records: [{ data: "x" }] });
@@ -79,23 +79,23 @@ it("what follows a log ends with the token that it began with, wherever that was
   const headers = { Upgrade: "websocket", "Sec-WebSocket-Protocol": `timberline.v1, ${carrier}` };
   const agreed = await ask("/v1/logs/mine/records", null, { headers });
   expect([agreed.status, agreed.headers.get("Sec-WebSocket-Protocol")]).toEqual([101, "timberline.v1"]);
-  const tail = await opened(`/v1/logs/mine/records?access_token=${brief}`, null);
+  const reader = await opened(`/v1/logs/mine/records?access_token=${brief}`, null);
   const streams = await Promise.all([
     ask(`/v1/logs/mine/records?access_token=${brief}`, null, { headers: { Accept: "text/event-stream" } }),
     ask(`/v1/stream/mine?offset=now&live=sse&access_token=${brief}`, null),
   ]);
   expect(streams.map(({ status }) => status)).toEqual([200, 200]);
-  // They end by themselves; a tail with what it would be told next.
+  // They end by themselves; a live reader with what it would be told next.
   await Promise.all(streams.map((stream) => stream.text()));
   const writer = await token(["append"], "mine");
   await vi.waitFor(
     async () => {
       await ask("/v1/logs/mine/records", writer, { method: "POST", body: "late" });
-      expect(tail.closed).toEqual({ code: 1008, reason: "the token has expired" });
+      expect(reader.closed).toEqual({ code: 1008, reason: "the token has expired" });
     },
     { timeout: 50_000, interval: 100 },
   );
-  expect(JSON.stringify(tail.said)).not.toContain("late");
+  expect(JSON.stringify(reader.said)).not.toContain("late");
 });
 
 it("a session ends with its token", async () => {

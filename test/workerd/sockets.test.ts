@@ -5,7 +5,7 @@ import { toSeq } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { everything } from "../../src/protocol/auth/grant.ts";
-import type { TailPosition } from "../../src/protocol/sessions/protocol.ts";
+import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
 import { abortNode, openSocket } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
@@ -28,12 +28,12 @@ const sockets = (cluster: TestCluster, id: number) =>
   cluster.inside(id, (state) => state.getWebSockets().length);
 
 /** The beginning of the log "a", as far as a node knows it. */
-async function beginning(cluster: TestCluster, id: number, credit = 100_000): Promise<TailPosition> {
+async function beginning(cluster: TestCluster, id: number, credit = 100_000): Promise<ReaderPosition> {
   const { log } = await cluster.read(id, "a");
   return { name: "a", log, next: toSeq(0), credit, minIndex: toIndex(log), stalledAt: null };
 }
 
-describe("a tail outlives the memory of its object", () => {
+describe("a live reader outlives the memory of its object", () => {
   it("at a leader and at a follower, each time that it is evicted", async () => {
     const { cluster, leader, follower } = await started();
     const clients = await Promise.all(
@@ -67,7 +67,7 @@ describe("a tail outlives the memory of its object", () => {
     await evictDurableObject(cluster.stub(follower));
     await write(cluster, 1);
     await evictDurableObject(cluster.stub(follower));
-    client.say({ kind: "credit", tail: 0, bytes: 1_000 });
+    client.say({ kind: "credit", reader: 0, bytes: 1_000 });
     expect(await client.untilTexts(0, 2)).toEqual(upTo(2));
   });
 
@@ -75,14 +75,15 @@ describe("a tail outlives the memory of its object", () => {
     const { cluster, follower } = await started();
     const client = await Client.open(cluster, follower);
     const names = Array.from({ length: 32 }, (_, at) => `${at}`.padEnd(255, "x"));
-    for (const [tail, log] of names.entries()) {
+    for (const [reader, log] of names.entries()) {
       await cluster.create(log);
-      client.say({ kind: "tail", tail, log });
+      client.say({ kind: "follow", reader, log });
     }
-    await client.until("tailing", 32);
+    await client.until("following", 32);
     await evictDurableObject(cluster.stub(follower));
     for (const [at, log] of names.entries()) await cluster.append(log, `record ${at}`, producer(0));
-    for (const tail of names.keys()) expect(await client.untilTexts(tail, 1)).toEqual([`record ${tail}`]);
+    for (const reader of names.keys())
+      expect(await client.untilTexts(reader, 1)).toEqual([`record ${reader}`]);
   });
 
   it("while its client's pings wake no object", async () => {
@@ -103,8 +104,8 @@ describe("a session", () => {
     const { cluster, leader, follower } = await started();
     for (const [round, id] of [leader, follower].entries()) {
       const client = await Client.open(cluster, id);
-      client.say({ kind: "tail", tail: 1, log: "a", from: "tail" });
-      await client.until("tailing", 1);
+      client.say({ kind: "follow", reader: 1, log: "a", from: "tail" });
+      await client.until("following", 1);
       for (let at = 0; at < 20; at += 1)
         client.say({ kind: "append", id: at, log: "a", records: [{ data: `record ${at}` }] });
       await client.until("appended", 20);
@@ -129,14 +130,14 @@ describe("a session", () => {
   it("breaks when its node crashes, and the next one goes on without loss or doubling", async () => {
     const { cluster, leader, follower } = await started();
     const client = await Client.open(cluster, follower);
-    client.say({ kind: "tail", tail: 1, log: "a", from: 0 });
+    client.say({ kind: "follow", reader: 1, log: "a", from: 0 });
     for (let seq = 0; seq < 5; seq += 1) await write(cluster, seq);
     await client.untilTexts(1, 5);
     await abortNode(cluster.nodes, cluster.member(follower));
     await client.untilClosed();
     for (let seq = 5; seq < 8; seq += 1) await write(cluster, seq);
     const next = await Client.open(cluster, leader);
-    next.say({ kind: "tail", tail: 1, log: "a", from: client.of("records").at(-1)?.next });
+    next.say({ kind: "follow", reader: 1, log: "a", from: client.of("records").at(-1)?.next });
     await next.untilTexts(1, 3);
     expect([...client.texts(1), ...next.texts(1)]).toEqual(upTo(8));
   });

@@ -46,14 +46,14 @@ class Drowsy extends Node {
   }
 }
 
-/** A node that has no patience with slow subscribers, and almost no time for tenants. */
+/** A node that has no patience with slow live readers, and almost no time for tenants. */
 class Hasty extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly HASTY: DurableObjectNamespace }) {
     super(ctx, { ...env, NODES: env.HASTY, TENANT_QUOTA: "0.000001" });
   }
 
-  protected override tailOptions(): FanOutOptions {
-    return { ...super.tailOptions(), stallMs: 50 };
+  protected override fanOutOptions(): FanOutOptions {
+    return { ...super.fanOutOptions(), stallMs: 50 };
   }
 }
 

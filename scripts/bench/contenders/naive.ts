@@ -1,5 +1,5 @@
 import type { Contender, Server } from "../contender.ts";
-import { tailing } from "../tails.ts";
+import { following } from "../live-readers.ts";
 import {
   batches,
   pages,
@@ -27,7 +27,7 @@ export const naive: Contender = {
     "get-rows": readsInTurn(pathOf, fill),
     "get-batch": readsInTurn(pathOf, fill),
     "read-json": pages(READ_PATH, "application/json", fill),
-    ...tailing(async (_server, name) => `/${name}`),
+    ...following(async (_server, name) => `/${name}`),
   },
 };
 

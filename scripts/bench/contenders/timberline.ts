@@ -2,9 +2,9 @@ import { crashLeader, untilServed } from "../../../src/tools/local/requests.ts";
 import { LOG, recordsPath, startTimberline } from "../cluster.ts";
 import type { Contender, Server } from "../contender.ts";
 import { failover } from "../failover.ts";
+import { following } from "../live-readers.ts";
 import type { LoadRequest } from "../load.ts";
 import { sessions } from "../session.ts";
-import { tailing } from "../tails.ts";
 import { batches, pages, RECORD, readsInTurn, singleAppends, singleReads } from "../works.ts";
 import { BATCH_LOG, fillLog, fillShortLogs, READ_LOG, ROWS_LOG } from "./timberline/fill.ts";
 import { manyLogs } from "./timberline/many-logs.ts";
@@ -37,7 +37,7 @@ export const timberline: Contender = {
     ...singleReads(readOne("linearizable"), readOne("local"), fillShortLogs),
     "get-rows": readEach(ROWS_LOG),
     "get-batch": readEach(BATCH_LOG),
-    ...tailing(makeLog),
+    ...following(makeLog),
     "logs-10000": manyLogs,
     failover: failover(append),
     wake: wake(append),

@@ -13,7 +13,7 @@ export interface BlockLocation {
   readonly block: Block;
 }
 
-/** A request or a tail that waits for blocks. */
+/** A request or a live reader that waits for blocks. */
 export interface BlocksReader {
   readonly tenant: string;
   /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */

@@ -1,22 +1,22 @@
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
-import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
+import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
 import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
-import type { Replica, Subscriber } from "./replica.ts";
+import type { LiveReader, Replica } from "./replica.ts";
 
-/** How subscribers are served. */
+/** How readers are served. */
 export interface FanOutOptions {
   /** The limits of one page, in records and bytes. A page holds at least one batch, even if that batch exceeds them. */
   readonly pageRecords: number;
   readonly pageBytes: number;
   /** A round ends once it has sent this many bytes, or up to a page more. These bytes stay in memory until the round ends. */
   readonly roundBytes: number;
-  /** How long a subscriber may give no credit while records wait, ms. Then it is dropped. */
+  /** How long a reader may give no credit while records wait, ms. Then it is dropped. */
   readonly stallMs: number;
 }
 
@@ -40,29 +40,29 @@ interface Sent {
 }
 
 /**
- * Serves all subscribers of logs at one node. Each due subscriber gets a page, which is read only once for all subscribers at the
+ * Serves all live readers of logs at one node. Each due reader gets a page, which is read only once for all readers at the
  * same position.
  *
  * The work is done in small rounds. A timer starts the next round. It fires only after the runtime has sent the last pages and
- * served other events, so appends go before tails. Subscribers get the time that is left. If little time is left, their pages get
+ * served other events, so appends go before readers. Readers get the time that is left. If little time is left, their pages get
  * larger.
  *
- * Nothing is pending without new records, so the object may lose its memory. Its subscribers then join again.
+ * Nothing is pending without new records, so the object may lose its memory. Its readers then join again.
  */
 export class FanOut {
   readonly #replica: () => Replica | null;
   readonly #host: Pick<Host, "now" | "after">;
   readonly #options: FanOutOptions;
-  readonly #byLog = new Map<LogId, Set<Subscriber>>();
-  /** Subscribers that may have something to get, in the order in which they are served. */
-  readonly #due = new Set<Subscriber>();
-  /** Due subscribers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
-  readonly #throttled = new Map<string, Set<Subscriber>>();
-  /** Subscribers that wait for a later index than this node has. */
-  readonly #ahead = new Set<Subscriber>();
-  /** Subscribers that wait for the archive. */
-  readonly #fetching = new Set<Subscriber>();
-  /** The readable index up to which subscribers were notified. */
+  readonly #byLog = new Map<LogId, Set<LiveReader>>();
+  /** Readers that may have something to get, in the order in which they are served. */
+  readonly #due = new Set<LiveReader>();
+  /** Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
+  readonly #throttled = new Map<string, Set<LiveReader>>();
+  /** Readers that wait for a later index than this node has. */
+  readonly #ahead = new Set<LiveReader>();
+  /** Readers that wait for the archive. */
+  readonly #fetching = new Set<LiveReader>();
+  /** The readable index up to which readers were notified. */
   #toldIndex: Index = toIndex(0);
   /** The pages that were read as of `#pagesIndex`, by log and position. */
   readonly #pages = new Map<string, QueryResult | null>();
@@ -76,38 +76,38 @@ export class FanOut {
     this.#options = options;
   }
 
-  get hasSubscribers(): boolean {
+  get hasReaders(): boolean {
     return this.#byLog.size > 0;
   }
 
-  readonly #subscribersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
+  readonly #readersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
 
-  /** Adds a subscriber, or moves it to the end of the queue. It is served from the next `settled` on. */
-  join(subscriber: Subscriber): void {
-    const { log } = subscriber.position;
+  /** Adds a reader, or moves it to the end of the queue. It is served from the next `settled` on. */
+  join(reader: LiveReader): void {
+    const { log } = reader.position;
     const others = this.#byLog.get(log) ?? new Set();
-    this.#byLog.set(log, others.add(subscriber));
-    this.#throttled.get(subscriber.tenant)?.delete(subscriber);
-    this.#due.delete(subscriber);
-    this.#due.add(subscriber);
+    this.#byLog.set(log, others.add(reader));
+    this.#throttled.get(reader.tenant)?.delete(reader);
+    this.#due.delete(reader);
+    this.#due.add(reader);
   }
 
-  leave(subscriber: Subscriber): void {
-    const { log } = subscriber.position;
+  leave(reader: LiveReader): void {
+    const { log } = reader.position;
     const others = this.#byLog.get(log);
-    others?.delete(subscriber);
+    others?.delete(reader);
     if (others?.size === 0) this.#byLog.delete(log);
-    this.#due.delete(subscriber);
-    this.#throttled.get(subscriber.tenant)?.delete(subscriber);
-    this.#ahead.delete(subscriber);
-    this.#fetching.delete(subscriber);
+    this.#due.delete(reader);
+    this.#throttled.get(reader.tenant)?.delete(reader);
+    this.#ahead.delete(reader);
+    this.#fetching.delete(reader);
   }
 
   /** Gives `bytes` of credit, used from the next `settled` on. */
-  grant(subscriber: Subscriber, bytes: number): void {
-    const { position } = subscriber;
-    subscriber.move({ ...position, credit: position.credit + bytes, stalledAt: null });
-    this.#due.add(subscriber);
+  grant(reader: LiveReader, bytes: number): void {
+    const { position } = reader;
+    reader.move({ ...position, credit: position.credit + bytes, stalledAt: null });
+    this.#due.add(reader);
   }
 
   /** Call this after every event at the node: more may be committed. */
@@ -115,22 +115,22 @@ export class FanOut {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return;
-    replica.subscribersOf = this.#subscribersOf;
+    replica.readersOf = this.#readersOf;
     if (this.#byLog.size > 0 && index !== this.#toldIndex)
       this.#wake(replica.changed(this.#toldIndex, index));
-    this.#toldIndex = advanced(this.#toldIndex, index, "the index that tails know");
+    this.#toldIndex = advanced(this.#toldIndex, index, "the index that readers know");
     this.#goOn();
   }
 
-  /** Makes subscribers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
+  /** Makes readers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
   #wake(changed: readonly LogId[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
-      // A subscriber that waits for its tenant's turn gets the new records in that turn. Moving it again would be work that no tenant
+      // A reader that waits for its tenant's turn gets the new records in that turn. Moving it again would be work that no tenant
       // pays for.
-      for (const subscriber of this.#byLog.get(log) ?? [])
-        if (this.#throttled.get(subscriber.tenant)?.has(subscriber) !== true) this.#due.add(subscriber);
+      for (const reader of this.#byLog.get(log) ?? [])
+        if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
     }
-    for (const subscriber of this.#ahead) this.#due.add(subscriber);
+    for (const reader of this.#ahead) this.#due.add(reader);
     this.#ahead.clear();
   }
 
@@ -149,49 +149,49 @@ export class FanOut {
     this.#goOn();
   }
 
-  /** Runs a round, and returns the number of pages sent. A subscriber that needs another page goes to the end of the queue. */
-  #round(due: Set<Subscriber>, replica: Replica, index: Index): number {
+  /** Runs a round, and returns the number of pages sent. A reader that needs another page goes to the end of the queue. */
+  #round(due: Set<LiveReader>, replica: Replica, index: Index): number {
     if (index !== this.#pagesIndex || this.#pages.size > pagesMax) this.#pages.clear();
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
     const { limiter } = replica;
     const hasTurn = due !== this.#due;
-    for (const subscriber of due) {
+    for (const reader of due) {
       if (sent.pages >= roundPages || sent.bytes >= this.#options.roundBytes) break;
       if (hasTurn && sent.costMs >= turnMs) break;
-      due.delete(subscriber);
-      if (hasTurn || !limiter.mustWait(subscriber.tenant)) this.#serve(subscriber, replica, index, sent);
-      else this.#throttledOf(subscriber.tenant, limiter).add(subscriber);
+      due.delete(reader);
+      if (hasTurn || !limiter.mustWait(reader.tenant)) this.#serve(reader, replica, index, sent);
+      else this.#throttledOf(reader.tenant, limiter).add(reader);
     }
     const isDone = due.size === 0 && (hasTurn || this.#throttled.size === 0);
     if (isDone || sent.bytes > keptBytesMax) this.#pages.clear();
     return sent.pages;
   }
 
-  #serve(subscriber: Subscriber, replica: Replica, index: Index, sent: Sent): void {
+  #serve(reader: LiveReader, replica: Replica, index: Index, sent: Sent): void {
     const { bytes } = sent;
-    if (this.#mayRead(subscriber, replica, index)) {
-      const page = this.#page(subscriber, replica, index);
-      if (page instanceof BlocksMissing) this.#fetch(subscriber, replica, page);
-      else this.#give(subscriber, page, sent);
+    if (this.#mayRead(reader, replica, index)) {
+      const page = this.#page(reader, replica, index);
+      if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
+      else this.#give(reader, page, sent);
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
-    replica.limiter.charge(subscriber.tenant, ms);
+    replica.limiter.charge(reader.tenant, ms);
   }
 
   /**
-   * The subscribers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
+   * The readers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
    */
-  #throttledOf(tenant: string, limiter: RateLimiter): Set<Subscriber> {
+  #throttledOf(tenant: string, limiter: RateLimiter): Set<LiveReader> {
     const known = this.#throttled.get(tenant);
     if (known !== undefined) return known;
-    const throttled = new Set<Subscriber>();
+    const throttled = new Set<LiveReader>();
     const turn = (): void => {
       const replica = this.#replica();
       const index = replica?.readableIndex ?? null;
       if (replica !== null && index !== null) this.#round(throttled, replica, index);
-      else for (const subscriber of throttled) this.join(subscriber);
+      else for (const reader of throttled) this.join(reader);
       if (throttled.size > 0) limiter.wait(tenant, turn);
       else this.#throttled.delete(tenant);
       this.#goOn();
@@ -211,28 +211,28 @@ export class FanOut {
     });
   }
 
-  /** Whether a subscriber may be sent a page now. */
-  #mayRead(subscriber: Subscriber, replica: Replica, index: Index): boolean {
-    const { position } = subscriber;
+  /** Whether a reader may be sent a page now. */
+  #mayRead(reader: LiveReader, replica: Replica, index: Index): boolean {
+    const { position } = reader;
     const isAhead = position.minIndex > index;
-    if (!isAhead && subscriber.credit > 0) return true;
-    if (isAhead) this.#ahead.add(subscriber);
+    if (!isAhead && reader.credit > 0) return true;
+    if (isAhead) this.#ahead.add(reader);
     else if (position.stalledAt !== null || replica.hasUpdate(position, index))
-      for (const other of subscriber.heldUpBy) this.#stall(other);
+      for (const other of reader.heldUpBy) this.#stall(other);
     return false;
   }
 
-  /** Notes that a subscriber lacks credit, or drops it. This runs only when it has an update, so no timer keeps the object awake. */
-  #stall(subscriber: Subscriber): void {
-    const { position } = subscriber;
+  /** Notes that a reader lacks credit, or drops it. This runs only when it has an update, so no timer keeps the object awake. */
+  #stall(reader: LiveReader): void {
+    const { position } = reader;
     const now = this.#host.now();
-    if (position.stalledAt === null) subscriber.move({ ...position, stalledAt: now });
-    else if (now - position.stalledAt >= this.#options.stallMs) this.#end(subscriber, { kind: "dropped" });
+    if (position.stalledAt === null) reader.move({ ...position, stalledAt: now });
+    else if (now - position.stalledAt >= this.#options.stallMs) this.#end(reader, { kind: "dropped" });
   }
 
-  /** The next page of a subscriber. It is read only once for all subscribers at the same position. */
+  /** The next page of a reader. It is read only once for all readers at the same position. */
   #page(
-    { position, tenant }: Subscriber,
+    { position, tenant }: LiveReader,
     replica: Replica,
     index: Index,
   ): QueryResult | BlocksMissing | null {
@@ -249,61 +249,61 @@ export class FanOut {
     return page;
   }
 
-  /** Fetches the archived records that a subscriber needs next. It is due again once they are cached. */
-  #fetch(subscriber: Subscriber, replica: Replica, missing: BlocksMissing): void {
-    if (this.#fetching.has(subscriber)) return;
-    this.#fetching.add(subscriber);
+  /** Fetches the archived records that a reader needs next. It is due again once they are cached. */
+  #fetch(reader: LiveReader, replica: Replica, missing: BlocksMissing): void {
+    if (this.#fetching.has(reader)) return;
+    this.#fetching.add(reader);
     replica.fetch(missing, {
-      tenant: subscriber.tenant,
-      isWaiting: () => this.#fetching.has(subscriber),
+      tenant: reader.tenant,
+      isWaiting: () => this.#fetching.has(reader),
       done: (isThere, hasPaid) => {
-        if (!this.#fetching.delete(subscriber)) return;
+        if (!this.#fetching.delete(reader)) return;
         const index = replica.readableIndex;
-        if (!isThere) this.#end(subscriber, { kind: "unreadable" });
-        else if (hasPaid && index !== null && replica.limiter.mustWait(subscriber.tenant))
-          this.#round(new Set([subscriber]), replica, index);
-        else this.#due.add(subscriber);
+        if (!isThere) this.#end(reader, { kind: "unreadable" });
+        else if (hasPaid && index !== null && replica.limiter.mustWait(reader.tenant))
+          this.#round(new Set([reader]), replica, index);
+        else this.#due.add(reader);
         if (!this.#isWaiting) this.#wait(0);
       },
     });
   }
 
-  #give(subscriber: Subscriber, result: QueryResult | null, sent: Sent): void {
-    const { position } = subscriber;
-    const why = endBefore(subscriber, result);
+  #give(reader: LiveReader, result: QueryResult | null, sent: Sent): void {
+    const { position } = reader;
+    const why = endBefore(reader, result);
     if (why !== null || result?.kind !== "page") {
-      this.#end(subscriber, why ?? { kind: "deleted" });
+      this.#end(reader, why ?? { kind: "deleted" });
       return;
     }
     const hasRecords = result.next > position.next || position.awaitsSnapshot === true;
     if (hasRecords) {
-      const bytes = subscriber.send(result);
+      const bytes = reader.send(result);
       sent.pages += 1;
       sent.bytes += bytes;
-      subscriber.move(positionAfter(position, result, bytes));
+      reader.move(positionAfter(position, result, bytes));
     }
-    // If its connection was lost or closed just now, the subscriber has left, like all others on that connection.
-    if (!this.#isHere(subscriber)) return;
-    if (isEnd(result)) this.#end(subscriber, { kind: "closed" });
-    else if (hasRecords && !result.complete) this.#due.add(subscriber);
+    // If its connection was lost or closed just now, the reader has left, like all others on that connection.
+    if (!this.#isHere(reader)) return;
+    if (isEnd(result)) this.#end(reader, { kind: "closed" });
+    else if (hasRecords && !result.complete) this.#due.add(reader);
   }
 
-  #isHere(subscriber: Subscriber): boolean {
-    return this.#byLog.get(subscriber.position.log)?.has(subscriber) === true;
+  #isHere(reader: LiveReader): boolean {
+    return this.#byLog.get(reader.position.log)?.has(reader) === true;
   }
 
-  #end(subscriber: Subscriber, why: TailEnd): void {
-    this.leave(subscriber);
-    subscriber.end(why);
+  #end(reader: LiveReader, why: ReaderEnd): void {
+    this.leave(reader);
+    reader.end(why);
   }
 }
 
 /** The position after a page that took `bytes` of credit. */
 function positionAfter(
-  { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: TailPosition,
+  { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: ReaderPosition,
   { next }: Page,
   bytes: number,
-): TailPosition {
+): ReaderPosition {
   return {
     ...position,
     credit: position.credit - bytes,
@@ -313,8 +313,8 @@ function positionAfter(
   };
 }
 
-/** Why the subscriber can't get more records; null: it can. */
-function endBefore({ position }: Subscriber, result: QueryResult | null): TailEnd | null {
+/** Why the reader can't get more records; null: it can. */
+function endBefore({ position }: LiveReader, result: QueryResult | null): ReaderEnd | null {
   if (result === null) return { kind: "unreadable" };
   if (result.kind === "moved") return { kind: "moved" };
   if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };

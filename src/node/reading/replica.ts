@@ -3,7 +3,7 @@ import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
-import type { TailEnd, TailPosition } from "../../protocol/sessions/protocol.ts";
+import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
@@ -14,15 +14,15 @@ import { isFault, type Storage } from "../storage/contract.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
-/** The most logs whose incarnation and tail are remembered for readers. */
+/** The most logs whose incarnation and reader are remembered for readers. */
 const rememberedMax = 100;
 
 /** Serves reads at once, from the node's own rows. */
 export class Replica {
   /** Shares the node's time between its readers. */
   readonly limiter: RateLimiter;
-  /** How many subscribers a log has here. The node's `FanOut` sets this, if there is one. */
-  subscribersOf: (log: LogId) => number = () => 0;
+  /** How many live readers a log has here. The node's `FanOut` sets this, if there is one. */
+  readersOf: (log: LogId) => number = () => 0;
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #splits: Splits;
@@ -64,8 +64,8 @@ export class Replica {
     return isAny ? null : this.#storage.touched(after, upTo);
   }
 
-  /** Whether there is an update for a subscriber at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
-  hasUpdate({ name, log, next }: Pick<TailPosition, "name" | "log" | "next">, upTo: Index): boolean {
+  /** Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
+  hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
     const newest = view.incarnation(name);
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
@@ -93,7 +93,7 @@ export class Replica {
     }
   }
 
-  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and tail only once. */
+  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and reader only once. */
   #reading(upTo: Index): Reading {
     if (this.#last?.upTo !== upTo) {
       const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax);
@@ -109,18 +109,18 @@ export class Replica {
 }
 
 /** A reader that follows a log. */
-export interface Subscriber {
-  /** The tenant whose quota of the node's time the subscriber uses. */
+export interface LiveReader {
+  /** The tenant whose quota of the node's time the live reader uses. */
   readonly tenant: string;
-  readonly position: TailPosition;
+  readonly position: ReaderPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
   readonly credit: number;
-  /** If nothing may be sent to this subscriber: who lacks credit. That is the subscriber itself, or others on its connection. */
-  readonly heldUpBy: readonly Subscriber[];
+  /** If nothing may be sent to this live reader: who lacks credit. That is the live reader itself, or others on its connection. */
+  readonly heldUpBy: readonly LiveReader[];
   /** Stores its new position. */
-  move(position: TailPosition): void;
-  /** Sends the records of a page, starting at the subscriber's position. Returns the credit that this takes, bytes. */
+  move(position: ReaderPosition): void;
+  /** Sends the records of a page, starting at the live reader's position. Returns the credit that this takes, bytes. */
   send(page: Page): number;
-  /** The tail ends. */
-  end(why: TailEnd): void;
+  /** The reader ends. */
+  end(why: ReaderEnd): void;
 }

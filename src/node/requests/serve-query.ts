@@ -116,7 +116,7 @@ function answerNow(parts: MemberParts, request: Asked, pending: PendingRequest):
 export const CROWD = 1_000;
 
 function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page): boolean {
-  const room = CROWD - replica.subscribersOf(log);
+  const room = CROWD - replica.readersOf(log);
   return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
 }
 

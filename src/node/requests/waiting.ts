@@ -191,8 +191,8 @@ export class Readers {
   readonly #parts: Parts;
   /** How long the leader may take to answer, ms. */
   readonly #timeoutMs: number;
-  /** Whether tails follow logs here. */
-  #hasTails = false;
+  /** Whether live readers follow logs here. */
+  #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
   #isTold = false;
 
@@ -206,14 +206,14 @@ export class Readers {
     const { raft, load, waiting, splits } = this.#parts;
     // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are away until then.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
-    const hasReaders = this.#hasTails || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
+    const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);
     if (messages.some(({ type }) => type === "AppendEntries")) this.#isTold = hasReaders;
   }
 
-  /** Call this whenever tails may have come or gone. */
-  followed(hasTails: boolean): void {
-    this.#hasTails = hasTails;
+  /** Call this whenever live readers may have come or gone. */
+  followed(isFollowed: boolean): void {
+    this.#isFollowed = isFollowed;
     this.review();
   }
 
@@ -233,7 +233,7 @@ export class Readers {
     const { sleepState, lastIndex, commitIndex } = raft.state;
     if (sleepState !== null) return false;
     return (
-      waiting.commits.size > 0 || (lastIndex > commitIndex && (this.#hasTails || waiting.tails.size > 0))
+      waiting.commits.size > 0 || (lastIndex > commitIndex && (this.#isFollowed || waiting.tails.size > 0))
     );
   }
 }

@@ -1,7 +1,7 @@
 import type { Outcome } from "../../core/log/outcome.ts";
 import { toIndex } from "../../core/raft/types.ts";
-import type { TailMessage } from "../../protocol/sessions/input.ts";
-import type { SocketTerms, TailPosition } from "../../protocol/sessions/protocol.ts";
+import type { FollowMessage } from "../../protocol/sessions/input.ts";
+import type { ReaderPosition, SocketTerms } from "../../protocol/sessions/protocol.ts";
 import { positionAt } from "../../protocol/sessions/protocol.ts";
 import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
@@ -93,14 +93,14 @@ export function isUndone(answer: Answer): boolean {
 }
 
 /**
- * Finds where a tail begins, with a read that sees all acknowledged writes. Throws the problems `log-not-found`, `log-gone`,
+ * Finds where a live reader begins, with a read that sees all acknowledged writes. Throws the problems `log-not-found`, `log-gone`,
  * `moved`, `trimmed` and `beyond-tail`, and those of failures.
  */
-export async function openTail(
+export async function openReader(
   node: AskableNode,
-  wanted: TailMessage,
+  wanted: FollowMessage,
   cluster: string,
-): Promise<TailPosition> {
+): Promise<ReaderPosition> {
   const { log: name, from, credit } = wanted;
   const query = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;

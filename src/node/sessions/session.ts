@@ -4,21 +4,21 @@ import { internalProblem, Problem, problemBody } from "../../protocol/http/probl
 import { appendedJson } from "../../protocol/records/schemas.ts";
 import {
   type AppendMessage,
+  type FollowMessage,
   parseMessage,
   type RequestMessage,
   subjectOf,
-  type TailMessage,
 } from "../../protocol/sessions/input.ts";
 import {
+  followingText,
   formats,
   pongText,
-  type TailFormat,
-  tailingText,
+  type ReaderFormat,
   textOf,
   welcomeText,
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
-import type { TailEnd } from "../../protocol/sessions/protocol.ts";
+import type { ReaderEnd } from "../../protocol/sessions/protocol.ts";
 import {
   closeCodes,
   readerOf,
@@ -30,8 +30,8 @@ import { costMs, type PermitPool } from "../../protocol/transport/rate-limiter.t
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
-import { type AskableNode, askedFor, openTail, type ShardNode } from "./ask.ts";
-import { type SessionTail, SessionTails, type TailHome } from "./tails.ts";
+import { type AskableNode, askedFor, openReader, type ShardNode } from "./ask.ts";
+import { type ReaderHome, type SessionReader, SessionReaders } from "./live-readers.ts";
 import type { UnreadRoom } from "./unread.ts";
 
 /** A socket, as a session uses it. What is sent to a lost socket is lost. */
@@ -44,11 +44,11 @@ export interface Wire {
 
 /** The node of a session. */
 export interface SessionNode extends ShardNode {
-  readonly tails: FanOut;
+  readonly fanOut: FanOut;
   /** How long the last call with appends took. */
   readonly lastCall: { ms: number };
-  /** Bounds the tails of all of the node's sessions. */
-  readonly tailPermits: PermitPool;
+  /** Bounds the live readers of all of the node's sessions. */
+  readonly readerPermits: PermitPool;
   /** Bounds the characters of the appends that all of its sessions have under way. */
   readonly room: PermitPool;
   readonly unread: UnreadRoom;
@@ -70,26 +70,26 @@ interface Answer {
 }
 
 /**
- * One connection: it appends to many logs and follows many. Requests are answered in their order, and records of tails
- * come between the answers. Only its tails outlive the memory of the object. Nothing else needs to, because an object
+ * One connection: it appends to many logs and follows many. Requests are answered in their order, and records of live readers
+ * come between the answers. Only its live readers outlive the memory of the object. Nothing else needs to, because an object
  * with work under way keeps its memory.
  */
-export class Session implements TailHome {
+export class Session implements ReaderHome {
   /** The tenant towards whose limits the session counts. */
   readonly tenant: string;
   /** When the session's token expires, ms since the epoch. */
   readonly expiresAt: number;
   readonly isWatch: boolean;
-  readonly format: TailFormat;
+  readonly format: ReaderFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
   readonly #fixed: SocketTerms;
-  readonly #tails: SessionTails;
+  readonly #readers: SessionReaders;
   readonly #appends: AppendQueue;
   /** The most characters of a message. Only appends are long. */
   readonly #longest: number;
-  readonly #resume = (): void => this.#tails.resume();
+  readonly #resume = (): void => this.#readers.resume();
   /** Resolves when all requests so far are answered. */
   #answered = Promise.resolve();
   /** The requests without an answer yet, and the characters of their messages. */
@@ -98,7 +98,7 @@ export class Session implements TailHome {
   #isOver = false;
 
   /** Resumes from a saved state. */
-  constructor(wire: Wire, node: SessionNode, { tails, ...fixed }: SessionState) {
+  constructor(wire: Wire, node: SessionNode, { readers, ...fixed }: SessionState) {
     this.#wire = wire;
     this.#node = node;
     this.#fixed = fixed;
@@ -111,17 +111,17 @@ export class Session implements TailHome {
     this.#asked = askedFor(node, fixed);
     this.#appends = new AppendQueue(this.#asked, node.lastCall);
     this.format = formats[kind];
-    this.#tails = new SessionTails(node.tails, node.tailPermits, this);
-    for (const { id, ...position } of tails) this.#tails.begin(id, position);
+    this.#readers = new SessionReaders(node.fanOut, node.readerPermits, this);
+    for (const { id, ...position } of readers) this.#readers.begin(id, position);
   }
 
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
     if (this.#fixed.kind === "session") this.#wire.send(welcomeText);
-    const [only] = this.#tails.saved();
+    const [only] = this.#readers.saved();
     if (only === undefined) return;
-    if (this.#fixed.kind === "tail") this.#wire.send(tailingText(only.id, only));
+    if (this.#fixed.kind === "follow") this.#wire.send(followingText(only.id, only));
     const { caughtUp } = this.format;
     if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
   }
@@ -137,7 +137,7 @@ export class Session implements TailHome {
   gone(): void {
     this.#isOver = true;
     this.#appends.end();
-    this.#tails.endAll();
+    this.#readers.endAll();
     this.#node.unread.stopWaiting(this.tenant, this.#resume);
   }
 
@@ -162,12 +162,12 @@ export class Session implements TailHome {
 
   save(): void {
     if (this.#isOver) return;
-    this.#wire.save({ ...this.#fixed, tails: this.#tails.saved() });
+    this.#wire.save({ ...this.#fixed, readers: this.#readers.saved() });
   }
 
-  /** If the only tail of a socket ends, the socket is closed. */
-  ended(tail: SessionTail, why: TailEnd): void {
-    this.#tails.end(tail.id);
+  /** If the only live reader of a socket ends, the socket is closed. */
+  ended(reader: SessionReader, why: ReaderEnd): void {
+    this.#readers.end(reader.id);
     this.save();
     if (this.#fixed.kind !== "session") this.close(closeCodes[why.kind], why.kind);
   }
@@ -177,7 +177,7 @@ export class Session implements TailHome {
     if (message === null) this.close(closeCodes.malformed, "the message does not belong to the protocol");
     else if (message.kind === "ping") this.deliver(pongText);
     else if (message.kind !== "credit") this.#request(message, text.length);
-    else if (!this.#tails.grant(message.tail, message.bytes))
+    else if (!this.#readers.grant(message.reader, message.bytes))
       this.close(closeCodes.policy, "more credit than a session may have");
   }
 
@@ -228,10 +228,10 @@ export class Session implements TailHome {
     switch (message.kind) {
       case "append":
         return this.#append(message, characters);
-      case "tail":
-        return this.#tail(message);
-      case "untail":
-        return { outcome: "untailed", give: () => this.#untail(message.tail) };
+      case "follow":
+        return this.#follow(message);
+      case "unfollow":
+        return { outcome: "unfollowed", give: () => this.#unfollow(message.reader) };
       case "invalid":
         throw message.problem;
     }
@@ -252,22 +252,22 @@ export class Session implements TailHome {
     }
   }
 
-  async #tail(message: TailMessage): Promise<Answer> {
+  async #follow(message: FollowMessage): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
-    const { tail: id, log, credit } = message;
+    const { reader: id, log, credit } = message;
     assertAllowed(grant, "read", log);
-    const found = await this.#tails.reserve(id, credit, () => openTail(this.#asked, message, cluster));
+    const found = await this.#readers.reserve(id, credit, () => openReader(this.#asked, message, cluster));
     const give = (): void => {
-      this.deliver(tailingText(id, this.#tails.begin(id, found)));
+      this.deliver(followingText(id, this.#readers.begin(id, found)));
       this.save();
     };
-    return { outcome: "tailing", seq: found.next, give };
+    return { outcome: "following", seq: found.next, give };
   }
 
-  #untail(id: number): void {
-    this.#tails.end(id);
+  #unfollow(id: number): void {
+    this.#readers.end(id);
     this.save();
-    this.deliver(textOf({ kind: "untailed", tail: id }));
+    this.deliver(textOf({ kind: "unfollowed", reader: id }));
   }
 
   /** Whether the token has expired. If so, this closes the session. */

@@ -4,7 +4,7 @@ import { pingText, pongText } from "../../protocol/sessions/messages.ts";
 import {
   closeCodes,
   decodeOpening,
-  ONLY_TAIL,
+  ONLY_READER,
   readerOf,
   type SessionState,
   type SocketOpening,
@@ -25,8 +25,8 @@ import { Unread } from "./unread.ts";
  */
 export const SOCKETS_MAX = 10_000;
 
-/** The most tails of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
-export const TAILS_MAX = 20_000;
+/** The most live readers of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
+export const LIVE_READERS_MAX = 20_000;
 
 /** The most characters of appends that a tenant has under way, if it is alone. Each character takes several bytes of memory. */
 const charactersMax = 8_388_608;
@@ -52,14 +52,14 @@ interface SocketParts {
   readonly host: Host;
   /** Runs an input to the node. If it throws, the object is dropped. */
   guard(run: () => void): void;
-  readonly tailOptions: FanOutOptions;
+  readonly fanOutOptions: FanOutOptions;
 }
 
 /** The sessions at one node, each with a socket that outlives the memory of the object (hibernation). */
 export class Sockets implements SocketHandler, SessionNode {
   readonly lastCall = { ms: 0 };
-  readonly tails: FanOut;
-  readonly tailPermits = new PermitPool(TAILS_MAX);
+  readonly fanOut: FanOut;
+  readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
   readonly room = new PermitPool(charactersMax);
   readonly unread: Unread<WebSocket>;
   readonly #parts: SocketParts;
@@ -74,9 +74,9 @@ export class Sockets implements SocketHandler, SessionNode {
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
   constructor(parts: SocketParts) {
-    const { state, env, node, host, tailOptions } = parts;
+    const { state, env, node, host, fanOutOptions } = parts;
     this.#parts = parts;
-    this.tails = new FanOut(() => node.replica, host, tailOptions);
+    this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
       const saved = socket.deserializeAttachment() as SessionState | null;
@@ -87,7 +87,7 @@ export class Sockets implements SocketHandler, SessionNode {
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
       else this.#add(socket, saved);
     }
-    node.followed(this.tails.hasSubscribers);
+    node.followed(this.fanOut.hasReaders);
   }
 
   /** Asks the node. The answer resumes the caller outside of the event, so the caller must enter the node through `guard`. */
@@ -168,8 +168,8 @@ export class Sockets implements SocketHandler, SessionNode {
   settled(): void {
     if (this.#sessions.size > 0 && (this.#parts.node.replica?.isOut ?? true)) this.#closeAll();
     this.#endExpired();
-    this.tails.settled();
-    this.#parts.node.followed(this.tails.hasSubscribers);
+    this.fanOut.settled();
+    this.#parts.node.followed(this.fanOut.hasReaders);
   }
 
   #accept({ protocol, position, ...fixed }: SocketOpening): Response {
@@ -177,8 +177,8 @@ export class Sockets implements SocketHandler, SessionNode {
     const { state } = this.#parts;
     state.acceptWebSocket(socket);
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(pingText, pongText));
-    const tails = position === null ? [] : [{ id: ONLY_TAIL, ...position }];
-    this.#add(socket, { ...fixed, tails }).begin();
+    const readers = position === null ? [] : [{ id: ONLY_READER, ...position }];
+    this.#add(socket, { ...fixed, readers }).begin();
     const headers = protocol === null ? {} : { "Sec-WebSocket-Protocol": protocol };
     return new Response(null, { status: 101, webSocket: client, headers });
   }

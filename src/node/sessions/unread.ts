@@ -3,7 +3,7 @@ import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**
- * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its tails wait. Answers can't wait, so
+ * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its live readers wait. Answers can't wait, so
  * beyond `all` its sessions are closed. The difference is more than the largest page.
  */
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;

@@ -219,11 +219,11 @@ export const clusterProblems = {
 
 /** Problems of WebSockets. */
 export const sessionProblems = {
-  "tail-refused": {
+  "follow-refused": {
     status: 409,
-    title: "The session can't have this tail",
+    title: "The session can't have this live reader",
     description:
-      "The session has a tail with this number, or has reached its limit of tails. End one, or use another number. Nothing happened.",
+      "The session has a live reader with this number, or has reached its limit of live readers. End one, or use another number. Nothing happened.",
   },
   "upgrade-required": {
     status: 426,
@@ -368,7 +368,7 @@ export const problemTable = {
     status: 429,
     title: "The tenant sends too many requests",
     description:
-      "The tenant has used its quota of a node or of the Worker: requests, uncommitted bytes, waiting reads, sockets, tails, memory or time. Or it has reached its limit of appends a second. `detail` says which. Nothing was written. Try again.",
+      "The tenant has used its quota of a node or of the Worker: requests, uncommitted bytes, waiting reads, sockets, live readers, memory or time. Or it has reached its limit of appends a second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,
   },
   overtaken: {

@@ -10,13 +10,13 @@ import { batchOf, toBatch } from "../records/append-body.ts";
 import { liftRecords, type SentBatch } from "../records/json-batch.ts";
 import { batchSources, recordInput } from "../records/record-input.ts";
 import type { PageStart } from "../transport/requests.ts";
-import { sessionLimits, TAIL_CREDIT } from "./protocol.ts";
+import { READER_CREDIT, sessionLimits } from "./protocol.ts";
 
 const utf8 = new TextEncoder();
 
 const natural = z.int().min(0);
 const log = logName.openapi({ description: "The log's name." });
-const tailId = natural.describe("The client's number for the tail.");
+const readerId = natural.describe("The client's number for the reader.");
 
 const start = z
   .union([
@@ -50,60 +50,60 @@ const append = z
   })
   .openapi("SessionAppend", { description: "An append, as over HTTP." });
 
-const tail = z
+const follow = z
   .strictObject({
-    kind: z.literal("tail"),
-    tail: tailId,
+    kind: z.literal("follow"),
+    reader: readerId,
     log,
     from: start.default({ at: "tail" }).openapi({
       description:
         "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
       default: "tail",
     }),
-    credit: natural.max(sessionLimits.credit).default(TAIL_CREDIT).openapi({
+    credit: natural.max(sessionLimits.credit).default(READER_CREDIT).openapi({
       description: "Bytes that may be sent.",
-      default: TAIL_CREDIT,
+      default: READER_CREDIT,
     }),
   })
-  .openapi("SessionTail", { description: "Follows a log." });
+  .openapi("SessionFollow", { description: "Follows a log." });
 
 const credit = z
-  .strictObject({ kind: z.literal("credit"), tail: tailId, bytes: natural.min(1) })
+  .strictObject({ kind: z.literal("credit"), reader: readerId, bytes: natural.min(1) })
   .openapi("SessionCredit", { description: "Gives credit: `bytes` more bytes may be sent." });
-const untail = z
-  .strictObject({ kind: z.literal("untail"), tail: tailId })
-  .openapi("SessionUntail", { description: "Ends a tail." });
+const unfollow = z
+  .strictObject({ kind: z.literal("unfollow"), reader: readerId })
+  .openapi("SessionUnfollow", { description: "Ends a live reader." });
 const ping = z
   .strictObject({ kind: z.literal("ping") })
   .openapi("SessionPing", { description: "Asks for a `pong`." });
 
 /** A message of a client in a session. */
 export const clientMessage = z
-  .discriminatedUnion("kind", [append, tail, credit, untail, ping])
+  .discriminatedUnion("kind", [append, follow, credit, unfollow, ping])
   .openapi("SessionClientMessage");
 
 /** An append of a client. `batch` gives its records, and throws the problems of `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
-export type TailMessage = z.output<typeof tail>;
+export type FollowMessage = z.output<typeof follow>;
 type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
 
-/** The request, or the tail, that a message is about. */
-type Subject = { readonly id: number } | { readonly tail: number };
+/** The request, or the reader, that a message is about. */
+type Subject = { readonly id: number } | { readonly reader: number };
 
-/** An invalid request whose `id` or `tail` is valid. */
+/** An invalid request whose `id` or `reader` is valid. */
 type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: Problem };
 
 /** The requests, which are answered in their order. */
-export type RequestMessage = AppendMessage | TailMessage | z.output<typeof untail> | InvalidMessage;
+export type RequestMessage = AppendMessage | FollowMessage | z.output<typeof unfollow> | InvalidMessage;
 
 /** The subject of an answer or an error. */
 export function subjectOf(message: RequestMessage): Subject {
-  return "id" in message ? { id: message.id } : { tail: message.tail };
+  return "id" in message ? { id: message.id } : { reader: message.reader };
 }
 
 const request = z.union([
   z.object({ kind: z.literal("append"), id: natural }),
-  z.object({ kind: z.literal("tail"), tail: natural }),
+  z.object({ kind: z.literal("follow"), reader: natural }),
 ]);
 
 /**

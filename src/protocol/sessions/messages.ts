@@ -2,7 +2,7 @@ import { ByteWriter } from "../../core/log/bytes.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { Page } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
-import type { TailEnd, TailPosition } from "./protocol.ts";
+import type { ReaderEnd, ReaderPosition } from "./protocol.ts";
 import { type SocketKind, sessionLimits } from "./protocol.ts";
 
 /** The first message of a session: the limits for its client. */
@@ -11,16 +11,16 @@ export const welcomeText = textOf({
   requests_max: sessionLimits.requests,
   characters_max: sessionLimits.characters,
   message_characters_max: sessionLimits.messageCharacters,
-  tails_max: sessionLimits.tails,
+  readers_max: sessionLimits.readers,
   credit_max: sessionLimits.credit,
 });
 
 export const pingText = JSON.stringify({ kind: "ping" });
 export const pongText = textOf({ kind: "pong" });
 
-/** A tail has begun. */
-export function tailingText(tail: number, { next, credit, catchUpTo = next }: TailPosition): string {
-  return textOf({ kind: "tailing", tail, next, log_tail: catchUpTo, credit });
+/** A reader has begun. */
+export function followingText(reader: number, { next, credit, catchUpTo = next }: ReaderPosition): string {
+  return textOf({ kind: "following", reader, next, log_tail: catchUpTo, credit });
 }
 
 export function textOf(message: ServerMessage): string {
@@ -28,30 +28,30 @@ export function textOf(message: ServerMessage): string {
 }
 
 /** The records of a page as they are sent, and the credit that they use, bytes. */
-interface TailOutput {
+interface ReaderOutput {
   readonly message: string | Uint8Array;
   readonly bytes: number;
 }
 
-/** The format of a tail's output. */
-export interface TailFormat {
-  records(tail: number, page: Page): TailOutput;
-  /** Says that the tail has sent what the log had when the tail began. Absent: the client sees that from `log_tail`. */
+/** The format of a reader's output. */
+export interface ReaderFormat {
+  records(reader: number, page: Page): ReaderOutput;
+  /** Says that the reader has sent what the log had when the reader began. Absent: the client sees that from `log_tail`. */
   readonly caughtUp?: (next: number) => Uint8Array;
-  /** The last message of a tail. Null: it ends without one. */
+  /** The last message of a reader. Null: it ends without one. */
   end(
-    tail: number,
-    why: TailEnd,
-    at: Pick<TailPosition, "next" | "awaitsSnapshot">,
+    reader: number,
+    why: ReaderEnd,
+    at: Pick<ReaderPosition, "next" | "awaitsSnapshot">,
   ): string | Uint8Array | null;
 }
 
 /**
- * The message that follows a page with which a tail reaches `catchUpTo`, the end that its log had when it began. Undefined: the page
- * ends before that, the tail has caught up earlier and has no `catchUpTo`, or the format has no such message.
+ * The message that follows a page with which a reader reaches `catchUpTo`, the end that its log had when it began. Undefined: the page
+ * ends before that, the reader has caught up earlier and has no `catchUpTo`, or the format has no such message.
  */
 export function caughtUpAfter(
-  format: TailFormat,
+  format: ReaderFormat,
   { next }: Page,
   catchUpTo = Infinity,
 ): Uint8Array | undefined {
@@ -59,24 +59,24 @@ export function caughtUpAfter(
 }
 
 /** Messages of a session; the credit counts the bytes of the records as they are sent. */
-export const messageFormat: TailFormat = {
-  records(tail, page) {
-    const kept = onceForAll(messages, page, () => ({ tail, output: recordsOutput(tail, page) }));
-    return kept.tail === tail ? kept.output : recordsOutput(tail, page);
+export const messageFormat: ReaderFormat = {
+  records(reader, page) {
+    const kept = onceForAll(messages, page, () => ({ reader, output: recordsOutput(reader, page) }));
+    return kept.reader === reader ? kept.output : recordsOutput(reader, page);
   },
-  end(tail, why, { next }) {
-    return textOf(why.kind === "dropped" ? { ...why, tail, resume: next } : { ...why, tail, next });
+  end(reader, why, { next }) {
+    return textOf(why.kind === "dropped" ? { ...why, reader, resume: next } : { ...why, reader, next });
   },
 };
 
 /** Server-sent events; the credit counts their bytes. */
-const eventFormat: TailFormat = {
-  records(_tail, page) {
+const eventFormat: ReaderFormat = {
+  records(_reader, page) {
     const message = onceForAll(chunks, page, pageEvents);
     return { message, bytes: message.length };
   },
   caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
-  end(_tail, why, { next, awaitsSnapshot }) {
+  end(_reader, why, { next, awaitsSnapshot }) {
     // A stream that ends without an event makes its reader connect again.
     if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
     // An id would make the reader come back without asking for the snapshot.
@@ -86,15 +86,15 @@ const eventFormat: TailFormat = {
   },
 };
 
-/** A watch fires once: its message uses all of its credit. Of the ends of its tail, it names only a move. */
-const watchFormat: TailFormat = {
+/** A watch fires once: its message uses all of its credit. Of the ends of its reader, it names only a move. */
+const watchFormat: ReaderFormat = {
   records: () => ({ message: "changed", bytes: 1 }),
-  end: (_tail, { kind }) => (kind === "moved" ? kind : null),
+  end: (_reader, { kind }) => (kind === "moved" ? kind : null),
 };
 
-export const formats: Readonly<Record<SocketKind, TailFormat>> = {
+export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
   session: messageFormat,
-  tail: messageFormat,
+  follow: messageFormat,
   events: eventFormat,
   watch: watchFormat,
 };
@@ -102,14 +102,14 @@ export const formats: Readonly<Record<SocketKind, TailFormat>> = {
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
- * The message for each page, for only one tail number, because most sessions use the same number. Messages for other numbers are
+ * The message for each page, for only one reader number, because most sessions use the same number. Messages for other numbers are
  * not kept, because there may be thousands.
  */
-const messages = new WeakMap<Page, { readonly tail: number; readonly output: TailOutput }>();
+const messages = new WeakMap<Page, { readonly reader: number; readonly output: ReaderOutput }>();
 const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
 const chunks = new WeakMap<Page, Uint8Array>();
 
-/** A page goes to all subscribers at the same position, and is formatted only once. */
+/** A page goes to all live readers at the same position, and is formatted only once. */
 function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) => T): T {
   const before = made.get(page);
   if (before !== undefined) return before;
@@ -118,9 +118,9 @@ function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) =>
   return value;
 }
 
-function recordsOutput(tail: number, page: Page): TailOutput {
+function recordsOutput(reader: number, page: Page): ReaderOutput {
   const { text, bytes } = onceForAll(texts, page, pageText);
-  return { message: `{"kind":"records","tail":${tail},${text}`, bytes };
+  return { message: `{"kind":"records","reader":${reader},${text}`, bytes };
 }
 
 function pageText(page: Page): { readonly text: string; readonly bytes: number } {

@@ -4,7 +4,7 @@ import { appendedExample, appendOutput, recordOutput, snapshotOfPage } from "../
 
 const natural = z.int().min(0);
 const appendId = natural.describe("The client's number for the append.");
-const tailId = natural.describe("The client's number for the tail.");
+const readerId = natural.describe("The client's number for the reader.");
 const next = natural.describe("The first record that was not sent.");
 const max = z.int().min(1);
 
@@ -20,8 +20,8 @@ export const serverMessage = z
       requests_max: max.describe("Unanswered requests."),
       characters_max: max.describe("Characters of their messages together."),
       message_characters_max: max.describe("Characters of one append. Other messages are short."),
-      tails_max: max,
-      credit_max: max.describe("Credit of all tails together, bytes."),
+      readers_max: max,
+      credit_max: max.describe("Credit of all live readers together, bytes."),
     }),
 
     appendOutput.extend({ kind: z.literal("appended"), id: appendId }).openapi("SessionAppended", {
@@ -29,30 +29,35 @@ export const serverMessage = z
       example: { kind: "appended", id: 1, ...appendedExample },
     }),
 
-    message("SessionTailing", "A tail has begun.", {
-      kind: z.literal("tailing"),
-      tail: tailId,
-      next: natural.describe("The first record that the tail sends."),
+    message("SessionFollowing", "A live reader has begun.", {
+      kind: z.literal("following"),
+      reader: readerId,
+      next: natural.describe("The first record that the reader sends."),
       log_tail: natural.describe(
-        "The log's next sequence number. The tail has caught up when it gets there.",
+        "The log's next sequence number. The reader has caught up when it gets there.",
       ),
-      credit: z.int().describe("The tail's first credit, bytes."),
+      credit: z.int().describe("The reader's first credit, bytes."),
     }),
 
-    message("SessionUntailed", "A tail has ended, as its client asked.", {
-      kind: z.literal("untailed"),
-      tail: tailId,
+    message("SessionUnfollowed", "A live reader has ended, as its client asked.", {
+      kind: z.literal("unfollowed"),
+      reader: readerId,
     }),
 
     message(
       "SessionError",
-      "The request with this `id` or `tail` was refused. The problem is the same as over HTTP.",
-      { kind: z.literal("error"), id: natural.optional(), tail: natural.optional(), problem: problemOutput },
+      "The request with this `id` or `reader` was refused. The problem is the same as over HTTP.",
+      {
+        kind: z.literal("error"),
+        id: natural.optional(),
+        reader: natural.optional(),
+        problem: problemOutput,
+      },
     ),
 
-    message("SessionRecords", "The next records of a tail.", {
+    message("SessionRecords", "The next records of a live reader.", {
       kind: z.literal("records"),
-      tail: tailId,
+      reader: readerId,
       snapshot: snapshotOfPage,
       records: z.array(recordOutput),
       next: natural.describe("Where to continue after a loss."),
@@ -61,22 +66,22 @@ export const serverMessage = z
     }),
 
     message(
-      "SessionTailOver",
-      "The tail is over: all of a closed log was sent, the log is deleted, this node can't read the next records, or a split has moved the log to another shard.",
-      { kind: z.enum(["closed", "deleted", "unreadable", "moved"]), tail: tailId, next },
+      "SessionReaderOver",
+      "The reader is over: all of a closed log was sent, the log is deleted, this node can't read the next records, or a split has moved the log to another shard.",
+      { kind: z.enum(["closed", "deleted", "unreadable", "moved"]), reader: readerId, next },
     ),
 
-    message("SessionTrimmed", "The tail is over: its next records are trimmed.", {
+    message("SessionTrimmed", "The reader is over: its next records are trimmed.", {
       kind: z.literal("trimmed"),
-      tail: tailId,
+      reader: readerId,
       next,
       earliest: natural.describe("The log's first record."),
     }),
 
     message(
       "SessionDropped",
-      "The tail is over: its records waited too long, because it had no credit or its tenant had no room.",
-      { kind: z.literal("dropped"), tail: tailId, resume: next },
+      "The reader is over: its records waited too long, because it had no credit or its tenant had no room.",
+      { kind: z.literal("dropped"), reader: readerId, resume: next },
     ),
 
     message("SessionPong", "The answer to a `ping`.", { kind: z.literal("pong") }),

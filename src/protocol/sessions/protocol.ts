@@ -9,7 +9,7 @@ import type { Carried } from "../transport/requests.ts";
 export const SESSION_PROTOCOL = "timberline.v1";
 
 /**
- * The limits of a session and of its messages. `session.ts`, `input.ts` and `tails.ts` enforce them. What a client leaves unread
+ * The limits of a session and of its messages. `session.ts`, `input.ts` and `live-readers.ts` enforce them. What a client leaves unread
  * is limited for each tenant, not for each socket: see `unread.ts`.
  */
 export const sessionLimits = {
@@ -21,13 +21,13 @@ export const sessionLimits = {
   messageCharacters: 2_097_152,
   /** Characters of any other message. */
   shortCharacters: 4_096,
-  tails: 32,
-  /** Credit of all tails together, bytes. */
+  readers: 32,
+  /** Credit of all live readers together, bytes. */
   credit: 2_097_152,
 } as const;
 
-/** The credit that a tail begins with by default, bytes. */
-export const TAIL_CREDIT = 65_536;
+/** The credit that a live reader begins with by default, bytes. */
+export const READER_CREDIT = 65_536;
 
 /** The close codes of RFC 6455 §7.4.1. The codes from 4000 on are our own. */
 export const closeCodes = {
@@ -39,7 +39,7 @@ export const closeCodes = {
   policy: 1008,
   tooBig: 1009,
   unreadable: 1011,
-  /** The node was removed from its shard, or a split has moved the only tail's log. */
+  /** The node was removed from its shard, or a split has moved the only live reader's log. */
   moved: 1012,
   /** The tenant sends far more than its quota of the node's time allows, or leaves too much unread. */
   overloaded: 1013,
@@ -49,10 +49,10 @@ export const closeCodes = {
 } as const;
 
 /**
- * The purpose of a socket. `session`: appends and tails. `tail`: one tail of a client. `events`: one tail that the Worker
- * turns into server-sent events. `watch`: one tail that only tells the Worker of a change.
+ * The purpose of a socket. `session`: appends and live readers. `follow`: one live reader of a client. `events`: one live reader that the Worker
+ * turns into server-sent events. `watch`: one live reader that only tells the Worker of a change.
  */
-export type SocketKind = "session" | "tail" | "events" | "watch";
+export type SocketKind = "session" | "follow" | "events" | "watch";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
 export interface SocketTerms extends Omit<Carried, "slot"> {
@@ -71,22 +71,22 @@ export interface SocketTerms extends Omit<Carried, "slot"> {
 export interface SocketOpening extends SocketTerms {
   /** The sub-protocol to agree on; null if the client named none. */
   readonly protocol: string | null;
-  /** Where the one tail begins; null in a session. */
-  readonly position: TailPosition | null;
+  /** Where the one live reader begins; null in a session. */
+  readonly position: ReaderPosition | null;
 }
 
-export interface SavedTail extends TailPosition {
-  /** The client's number for the tail. */
+export interface SavedReader extends ReaderPosition {
+  /** The client's number for the reader. */
   readonly id: number;
 }
 
 /** All that a session needs after the object has lost its memory. Stored with the socket. */
 export interface SessionState extends SocketTerms {
-  readonly tails: readonly SavedTail[];
+  readonly readers: readonly SavedReader[];
 }
 
-/** The tail's number, if a socket has only one tail. */
-export const ONLY_TAIL = 0;
+/** The reader's number, if a socket has only one live reader. */
+export const ONLY_READER = 0;
 
 /** The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once. */
 export const readerOf = ({ kind, tenant = "" }: SocketTerms): string => (kind === "watch" ? "" : tenant);
@@ -96,27 +96,27 @@ export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(
 /** Decodes what `encodeOpening` gave. The text always comes from the Worker. */
 export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) as SocketOpening;
 
-/** How far a subscriber of a log has come. Plain data, because it outlives the object's memory. */
-export interface TailPosition {
+/** How far a live reader of a log has come. Plain data, because it outlives the object's memory. */
+export interface ReaderPosition {
   readonly name: string;
   /** The incarnation of the log that is followed. */
   readonly log: LogId;
   /** The next record that is wanted. */
   readonly next: Seq;
-  /** Bytes that may still be sent, as `Subscriber.send` counts them; below 0 if the last page exceeded the credit. */
+  /** Bytes that may still be sent, as `LiveReader.send` counts them; below 0 if the last page exceeded the credit. */
   readonly credit: number;
-  /** A node can serve the subscriber only once it knows that this index is committed. */
+  /** A node can serve the live reader only once it knows that this index is committed. */
   readonly minIndex: Index;
   /** The next page begins with the log's snapshot, as it is then. */
   readonly awaitsSnapshot?: true;
-  /** The log's tail when the subscriber began. Absent once everything before it was sent: the subscriber has caught up. */
+  /** The log's tail when the live reader began. Absent once everything before it was sent: it has caught up. */
   readonly catchUpTo?: Seq;
   /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
   readonly stalledAt: number | null;
 }
 
-/** Why a tail ends. */
-export type TailEnd =
+/** Why a live reader ends. */
+export type ReaderEnd =
   /** All records of a closed log were sent. */
   | { readonly kind: "closed" }
   | { readonly kind: "deleted" }
@@ -124,13 +124,13 @@ export type TailEnd =
   | { readonly kind: "moved" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }
-  /** The tail had no credit for too long. */
+  /** The reader had no credit for too long. */
   | { readonly kind: "dropped" }
   /** This node can't read the next records. Another node may. */
   | { readonly kind: "unreadable" };
 
-/** The position of a tail that begins where a page begins. */
-export function positionAt(name: string, { page, index }: FoundPage, credit: number): TailPosition {
+/** The position of a live reader that begins where a page begins. */
+export function positionAt(name: string, { page, index }: FoundPage, credit: number): ReaderPosition {
   const { log, from: next, tail, snapshot } = page;
   const position = { name, log, next, credit, minIndex: toIndex(index), stalledAt: null };
   if (snapshot !== undefined) return { ...position, catchUpTo: tail, awaitsSnapshot: true };

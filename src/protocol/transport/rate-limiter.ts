@@ -9,7 +9,7 @@ import { type After, Clock } from "./time.ts";
 export const costMs = {
   request: 1,
   write: 2,
-  /** One of several commands in a request, a message of a session, or a page of a tail. */
+  /** One of several commands in a request, a message of a session, or a page of a live reader. */
   item: 0.05,
   /** A row that is read: a batch, a log of a list, a metadata entry. */
   row: 0.03,

@@ -63,7 +63,7 @@ function tellTrouble(target: Target): (attempt: Attempt) => void {
   };
   return ({ error, attempt }) => {
     const repeated = attempt === 1 ? undefined : before;
-    // A limit of the account ends a command. Only a tail or a consumer goes on, with new requests.
+    // A limit of the account ends a command. Only a live reader or a consumer goes on, with new requests.
     limited = isProblem(error, "account-limit") ? limited + 1 : 0;
     if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
     before = error;

@@ -28,7 +28,7 @@ export function credentialInHeader(c: Context<AppEnv>): Credential | null {
  * token may be in the query (of a `WebSocket`, or if `mayFollow`) or in a sub-protocol. Null: there is no token.
  * Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong place.
  */
-export function credentialOfFollower(c: Context<AppEnv>, mayFollow: boolean): Credential | null {
+export function credentialOfReader(c: Context<AppEnv>, mayFollow: boolean): Credential | null {
   const isSocket = isUpgrade(c);
   const hidden = isSocket ? [...headerTokens(c), ...protocolTokens(c)] : headerTokens(c);
   return onlyOne(c, hidden, c.req.method === "GET" && (isSocket || mayFollow));

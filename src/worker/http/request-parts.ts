@@ -27,7 +27,7 @@ export function queryOf(c: Context): Readonly<Record<string, string | undefined>
 /** The query parameter for a browser's `EventSource` or `WebSocket`, which can't send `Authorization`. */
 export const accessTokenQuery = {
   [ACCESS_TOKEN]: z.string().optional().openapi({
-    description: "The token of a follower that can't send a header. It must expire within an hour.",
+    description: "The token of a live reader that can't send a header. It must expire within an hour.",
   }),
 };
 

@@ -89,7 +89,7 @@ function nullIfLost(error: unknown): null {
 }
 
 /**
- * Opens a watch, in the Worker: a tail that brings no records, and only tells that the log has changed after a page. Its socket
+ * Opens a watch, in the Worker: a live reader that brings no records, and only tells that the log has changed after a page. Its socket
  * hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
 export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {

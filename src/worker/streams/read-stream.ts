@@ -6,7 +6,7 @@ import * as z from "../../protocol/http/zod.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
 import { describeLog, newest } from "../../routing/context.ts";
 import { authorizeReader } from "../auth/anonymous.ts";
-import { credentialOfFollower } from "../auth/credential.ts";
+import { credentialOfReader } from "../auth/credential.ts";
 import { route } from "../http/api-route.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { paidBody } from "../http/payer.ts";
@@ -59,7 +59,7 @@ export const readStream = route({
   summary: "Read a stream, or follow it",
   description: "A public log needs no token.",
   // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of the same URL.
-  allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfFollower(c, true)),
+  allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfReader(c, true)),
   security: [{ bearer: ["read"] }],
   params: streamParams,
   query: readQuery,

@@ -1,4 +1,4 @@
-import { seqOf } from "../followers/offsets.ts";
+import { seqOf } from "../live-readers/offsets.ts";
 import type { LogKind } from "../world/plan.ts";
 import { recordOf } from "./record-of.ts";
 

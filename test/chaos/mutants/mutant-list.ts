@@ -9,7 +9,7 @@ export const mutants: readonly Mutant[] = [
     fault: "seq}",
   },
   {
-    name: "a tail without credit loses a record",
+    name: "a live reader without credit loses a record",
     file: "src/node/reading/fan-out.ts",
     original: "credit: position.credit + bytes, stalledAt: null });",
     fault:

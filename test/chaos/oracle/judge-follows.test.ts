@@ -4,9 +4,9 @@ import { judgeFollows } from "./judge-follows.ts";
 
 const texts = ["a", "b", "c", "d"];
 
-/** A follower that got these records from a position on. Each is a text with its position, or a text alone. */
+/** A live reader that got these records from a position on. Each is a text with its position, or a text alone. */
 const follow = (from: number | null, ...seen: readonly [string, number | null][]): Follow => ({
-  ...{ follower: "f", log: "log", from, isEnded: false, faults: [] },
+  ...{ reader: "f", log: "log", from, isEnded: false, faults: [] },
   seen: seen.map(([text, seq]) => ({ text, seq })),
 });
 const all = texts.map((text, seq): [string, number] => [text, seq]);
@@ -32,8 +32,8 @@ describe("it finds", () => {
     ["records in disorder", "out of order", follow(0, ["a", 0], ["c", 2], ["b", 1])],
     ["a record that is altered", "not in the log", follow(0, ["a", 0], ["B", 1])],
     ["a record with the position of another one", "is 2", follow(0, ["a", 0], ["b", 2])],
-    ["a tail that is stuck", "got nothing from 2 on", follow(0, ["a", 0], ["b", 1])],
-    ["a tail that never began", "never began", follow(null)],
+    ["a live reader that is stuck", "got nothing from 2 on", follow(0, ["a", 0], ["b", 1])],
+    ["a live reader that never began", "never began", follow(null)],
     ["more than there is", "came again", follow(0, ...all, ["d", 3])],
     ["an end that is none", "and it is not", { ...follow(0, ...all), isEnded: true }],
     ["what it was told that can't be", "no credit", { ...follow(0, ...all), faults: ["had no credit"] }],

@@ -2,7 +2,7 @@ import type { FinalLogs, Follow } from "../history.ts";
 import { brief } from "./brief.ts";
 
 /**
- * Judges what followers got: each record from their first one to the end of the log, once and in order, whatever
+ * Judges what live readers got: each record from their first one to the end of the log, once and in order, whatever
  * happened to their connections, and the end of a closed log.
  */
 export function judgeFollows(
@@ -13,7 +13,7 @@ export function judgeFollows(
   return follows.flatMap((follow) => {
     const texts = logs.get(follow.log) ?? [];
     const faults = [...follow.faults, ...firstFault(follow, texts), ...endFault(follow, closed)];
-    return faults.map((what) => `${follow.log}: ${follow.follower} ${what}`);
+    return faults.map((what) => `${follow.log}: ${follow.reader} ${what}`);
   });
 }
 

@@ -1,6 +1,6 @@
 import { untilServed } from "../../../src/tools/local/requests.ts";
-import { seqOf } from "../followers/offsets.ts";
 import type { Offsets, SubscriptionHistory, ToldStream } from "../history.ts";
+import { seqOf } from "../live-readers/offsets.ts";
 import { patternOf } from "../world/draw-plan.ts";
 import type { SubscriptionPlan } from "../world/plan.ts";
 import type { Scene } from "../world/scene.ts";

@@ -3,8 +3,8 @@ import type {
   ConsumerPlan,
   FaultKind,
   FaultPlan,
-  FollowerForm,
-  FollowerPlan,
+  LiveReaderForm,
+  LiveReaderPlan,
   LogKind,
   LogPlan,
   Plan,
@@ -18,7 +18,7 @@ import { shardIds, shardOfLog } from "./shards.ts";
 const nodes = 3;
 const kinds: readonly LogKind[] = ["text", "json", "plain"];
 const writerForms: readonly WriterForm[] = ["session", "session", "http", "stream"];
-export const followerForms: readonly FollowerForm[] = [
+export const liveReaderForms: readonly LiveReaderForm[] = [
   "socket",
   "session",
   "events",
@@ -66,7 +66,7 @@ export function drawPlan(seed: number, batches: number): Plan {
     seed,
     logs,
     writers: drawWriters(random, logs, batches),
-    followers: drawFollowers(random, logs, batches),
+    liveReaders: drawLiveReaders(random, logs, batches),
     readers: draws(random.between(1, 2), (at) => drawReader(random, logs, at)),
     consumers: draws(random.below(3), (at) => drawConsumer(random, logs, at)),
     subscriptions: draws(random.below(3), (at) => drawSubscription(random, `seed${seed}-sub${at}`)),
@@ -139,12 +139,16 @@ function drawWriters(random: Random, logs: readonly LogPlan[], batches: number):
   });
 }
 
-function drawFollowers(random: Random, logs: readonly LogPlan[], batches: number): readonly FollowerPlan[] {
+function drawLiveReaders(
+  random: Random,
+  logs: readonly LogPlan[],
+  batches: number,
+): readonly LiveReaderPlan[] {
   return draws(random.between(4, 8), (at) => {
-    const form = random.pick(followerForms);
+    const form = random.pick(liveReaderForms);
     const isSocket = form === "socket" || form === "session";
     return {
-      name: `follower${at} (${form})`,
+      name: `reader${at} (${form})`,
       form,
       log: random.pick(logs),
       joinsAt: random.chance(0.5) ? 0 : random.below(batches),

@@ -1,7 +1,7 @@
 import { untilServed } from "../../../src/tools/local/requests.ts";
 import { recordOf } from "../clients/record-of.ts";
-import { type NativeRecord, seenOf } from "../followers/native-queries.ts";
 import type { FinalLogs } from "../history.ts";
+import { type NativeRecord, seenOf } from "../live-readers/native-queries.ts";
 import type { LogKind, LogPlan } from "./plan.ts";
 import { PATIENCE_MS, type Scene } from "./scene.ts";
 import { until } from "./until.ts";
@@ -21,7 +21,7 @@ export async function createLogs(scene: Scene): Promise<void> {
     await untilServed(urlOf(scene, log), { method: "PUT", headers: json, body: settings[log.kind] });
 }
 
-/** Appends a last record to each log: a follower that has it has all. Some logs are closed with it. */
+/** Appends a last record to each log: a live reader that has it has all. Some logs are closed with it. */
 export async function closeLogs(scene: Scene): Promise<void> {
   for (const log of scene.plan.logs) {
     const text = `last. of ${log.name}\n`;

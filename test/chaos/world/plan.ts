@@ -33,12 +33,12 @@ export interface WriterPlan {
   readonly thinkMsMax: number;
 }
 
-/** Native: a WebSocket for one tail, a tail of a session, events, pages. Durable Streams: events, and long polls. */
-export type FollowerForm = "socket" | "session" | "events" | "poll" | "stream-events" | "stream-poll";
+/** Native: a WebSocket for one log, a session, events, pages. Durable Streams: events, and long polls. */
+export type LiveReaderForm = "socket" | "session" | "events" | "poll" | "stream-events" | "stream-poll";
 
-export interface FollowerPlan {
+export interface LiveReaderPlan {
   readonly name: string;
-  readonly form: FollowerForm;
+  readonly form: LiveReaderForm;
   readonly log: LogPlan;
   /** The number of answered batches at which it begins. */
   readonly joinsAt: number;
@@ -46,9 +46,9 @@ export interface FollowerPlan {
   readonly near: number | null;
   /** Whether it begins with `consistency=local`. */
   readonly isLocal: boolean;
-  /** Where a WebSocket's tail begins. */
+  /** Where a WebSocket's live reader begins. */
   readonly from: "earliest" | "tail";
-  /** Credit of a session's tail, bytes. */
+  /** Credit of a session's live reader, bytes. */
   readonly credit: number;
   /** The most records after which it leaves and comes back; null: it never leaves by itself. */
   readonly leavesAfterMax: number | null;
@@ -160,7 +160,7 @@ export interface Plan {
   readonly seed: number;
   readonly logs: readonly LogPlan[];
   readonly writers: readonly WriterPlan[];
-  readonly followers: readonly FollowerPlan[];
+  readonly liveReaders: readonly LiveReaderPlan[];
   readonly readers: readonly ReaderPlan[];
   readonly consumers: readonly ConsumerPlan[];
   readonly subscriptions: readonly SubscriptionPlan[];

@@ -27,8 +27,8 @@ export const PATIENCE_MS = 90_000;
 /** How long all writers and faults together may take, ms. On a busy machine, to start the process again takes half a minute. */
 export const WORK_PATIENCE_MS = 240_000;
 
-/** How long followers may take to come to the end, once the faults are over, ms. */
-export const FOLLOWER_PATIENCE_MS = 30_000;
+/** How long live readers may take to come to the end, once the faults are over, ms. */
+export const LIVE_READER_PATIENCE_MS = 30_000;
 
 /** The run of one seed: its cluster, its clients' lines, and their observations. */
 export class Scene {
@@ -63,8 +63,8 @@ export class Scene {
   constructor(plan: Plan, cluster: ChaosCluster) {
     this.plan = plan;
     this.cluster = cluster;
-    const { writers, followers, subscriptions, faults } = plan;
-    for (const one of [...writers, ...followers, ...subscriptions, ...faults])
+    const { writers, liveReaders, subscriptions, faults } = plan;
+    for (const one of [...writers, ...liveReaders, ...subscriptions, ...faults])
       this.say(() => JSON.stringify(one));
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);

@@ -4,7 +4,7 @@ import { Agent, type Dispatcher, setGlobalDispatcher } from "undici";
 /** The cluster's `JWT_SECRET`. */
 export const SECRET = "a secret of at least thirty-two bytes";
 
-/** A long read, or a tail, outlives its token. */
+/** A long read, or a live reader, outlives its token. */
 const lifetimeS = 3;
 
 /** Gives each request of this process a signed token of its own, unless it has one. */

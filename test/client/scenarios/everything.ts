@@ -9,12 +9,12 @@ const secondsMin = 5;
 const shift = 700;
 
 /**
- * One writer, three workers that share a consumer, and five tails, while the leader crashes or moves every second. Each
- * record is processed, and each tail has all of them once and in order.
+ * One writer, three workers that share a consumer, and five live readers, while the leader crashes or moves every second. Each
+ * record is processed, and each live reader has all of them once and in order.
  */
 export async function everythingAtOnce(setting: Setting): Promise<void> {
   await clientOf(setting).log(name).create();
-  const tails = Array.from({ length: 5 }, () => follow(clientOf(setting)));
+  const readers = Array.from({ length: 5 }, () => follow(clientOf(setting)));
   const processed = new Set<unknown>();
   const workers = Array.from({ length: 3 }, () => work(clientOf(setting), processed));
   const over = new AbortController();
@@ -24,7 +24,7 @@ export async function everythingAtOnce(setting: Setting): Promise<void> {
   await trouble;
   await clientOf(setting).log(name).close();
   const expected = Array.from({ length: written }, (_, i) => i);
-  for (const seen of await Promise.all(tails)) expectEqual(seen, expected, "the records of a tail");
+  for (const seen of await Promise.all(readers)) expectEqual(seen, expected, "the records of a live reader");
   await Promise.all(workers);
   expectEqual([...processed].length, written, "the processed records");
 }

@@ -58,13 +58,13 @@ export class FakeWire implements Wire {
 /** A node that leads alone, and sessions at it. */
 export class Scene implements SessionNode {
   readonly leader = new Leader([1]);
-  readonly tails = new FanOut(() => this.leader.node.replica, this.leader.host, {
+  readonly fanOut = new FanOut(() => this.leader.node.replica, this.leader.host, {
     pageRecords: 10,
     pageBytes: 10_000,
     roundBytes: 100_000,
     stallMs: 5_000,
   });
-  readonly tailPermits = new PermitPool(100);
+  readonly readerPermits = new PermitPool(100);
   readonly room = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;
@@ -109,7 +109,7 @@ export class Scene implements SessionNode {
 
   guard(run: () => void): void {
     run();
-    this.tails.settled();
+    this.fanOut.settled();
   }
 
   run(command: Command): void {
@@ -123,7 +123,7 @@ export class Scene implements SessionNode {
 
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
-    const state = { kind: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
+    const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
     wire.count = (message) => this.unread.send(wire.buffer, readerOf(state), message);
     const session = new Session(wire, this, state);
     this.guard(() => session.begin());

@@ -7,9 +7,9 @@ import type { Session } from "../../../src/node/sessions/session.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import {
   closeCodes,
+  READER_CREDIT,
   type SessionState,
   sessionLimits,
-  TAIL_CREDIT,
 } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { problem } from "../../worker/api/harness.ts";
@@ -42,9 +42,9 @@ const append = (id: number, more: Record<string, unknown> = {}) => ({
   records: [{ data: `record ${id}` }],
   ...more,
 });
-const tail = (number: number, more: Record<string, unknown> = {}) => ({
-  kind: "tail",
-  tail: number,
+const follow = (number: number, more: Record<string, unknown> = {}) => ({
+  kind: "follow",
+  reader: number,
   log: "a",
   from: "earliest",
   ...more,
@@ -54,7 +54,7 @@ const kinds = (): readonly string[] => wire.said.map(({ kind }) => kind);
 const problems = () => wire.said.filter(({ kind }) => kind === "error").map(({ problem }) => problem.type);
 const seqs = (number: number): readonly number[] =>
   wire.said
-    .filter(({ kind, tail }) => kind === "records" && tail === number)
+    .filter(({ kind, reader }) => kind === "records" && reader === number)
     .flatMap(({ records }) => records.map(({ seq }: { seq: number }) => seq));
 
 test("a session begins with its limits", () => {
@@ -64,7 +64,7 @@ test("a session begins with its limits", () => {
       requests_max: 256,
       characters_max: 8_388_608,
       message_characters_max: 2_097_152,
-      tails_max: 32,
+      readers_max: 32,
       credit_max: 2_097_152,
     },
   ]);
@@ -194,15 +194,15 @@ describe("answers", () => {
     const slow = Promise.withResolvers<Answer>();
     scene.instead = (request) =>
       request.kind === "commands" && request.commands[0]?.name === "slow" ? slow.promise : null;
-    await say(append(0, { log: "slow" }), append(1), tail(9), { kind: "untail", tail: 9 });
+    await say(append(0, { log: "slow" }), append(1), follow(9), { kind: "unfollow", reader: 9 });
     expect(kinds()).toEqual(["welcome"]);
     slow.resolve({ kind: "failure", reason: "outcome-unknown", leader: null });
     await settled();
     expect(wire.said.slice(1).filter(({ kind }) => kind !== "records")).toMatchObject([
       { kind: "error", id: 0 },
       { kind: "appended", id: 1 },
-      { kind: "tailing", tail: 9 },
-      { kind: "untailed", tail: 9 },
+      { kind: "following", reader: 9 },
+      { kind: "unfollowed", reader: 9 },
     ]);
   });
 
@@ -214,34 +214,39 @@ describe("answers", () => {
   });
 });
 
-describe("a tail", () => {
+describe("a live reader", () => {
   test("gives what is there and then what comes, after it was confirmed", async () => {
     scene.run(appendTo("a", { count: 2 }));
-    await say(tail(1, { credit: 500 }));
+    await say(follow(1, { credit: 500 }));
     scene.run(appendTo("a"));
     scene.pass();
     expect(wire.said.slice(1, 3)).toMatchObject([
-      { kind: "tailing", tail: 1, next: 0, credit: 500 },
-      { kind: "records", tail: 1, next: 2, log_tail: 2 },
+      { kind: "following", reader: 1, next: 0, credit: 500 },
+      { kind: "records", reader: 1, next: 2, log_tail: 2 },
     ]);
     expect(seqs(1)).toEqual([0, 1, 2]);
     const credit = 500 - wire.said[2].bytes - wire.said[3].bytes;
-    expect(wire.saved?.tails).toMatchObject([{ id: 1, next: 3, credit }]);
+    expect(wire.saved?.readers).toMatchObject([{ id: 1, next: 3, credit }]);
   });
 
   test("begins where it is told to", async () => {
     scene.run(appendTo("a", { count: 5 }));
-    await say(tail(0), tail(1, { from: 2 }), tail(2, { from: "tail" }), tail(3, { from: { last: 2 } }));
-    await say({ kind: "tail", tail: 4, log: "a" }, tail(5, { from: { time: 0 } }));
+    await say(
+      follow(0),
+      follow(1, { from: 2 }),
+      follow(2, { from: "tail" }),
+      follow(3, { from: { last: 2 } }),
+    );
+    await say({ kind: "follow", reader: 4, log: "a" }, follow(5, { from: { time: 0 } }));
     const nexts = wire.said
-      .filter(({ kind }) => kind === "tailing")
+      .filter(({ kind }) => kind === "following")
       .map(({ next, credit }) => [next, credit]);
-    expect(nexts).toEqual([0, 2, 5, 3, 5, 0].map((next) => [next, TAIL_CREDIT]));
+    expect(nexts).toEqual([0, 2, 5, 3, 5, 0].map((next) => [next, READER_CREDIT]));
   });
 
   test("of many logs is told from the others by its number", async () => {
     scene.run(createCommand("b"));
-    await say(tail(1), tail(2, { log: "b" }), tail(3, { log: "b" }));
+    await say(follow(1), follow(2, { log: "b" }), follow(3, { log: "b" }));
     scene.run(appendTo("b"));
     scene.run(appendTo("a"));
     scene.pass();
@@ -251,82 +256,86 @@ describe("a tail", () => {
   test("can't begin where a read can't, and then there is none", async () => {
     scene.run(appendTo("a", { count: 3 }));
     scene.run({ kind: "trim", name: "a", before: 2 });
-    for (const where of [{ log: "b" }, { from: 4 }, { from: 0 }, { from: -1 }]) await say(tail(1, where));
+    for (const where of [{ log: "b" }, { from: 4 }, { from: 0 }, { from: -1 }]) await say(follow(1, where));
     expect(problems()).toEqual([
       "/problems/log-not-found",
       "/problems/beyond-tail",
       "/problems/trimmed",
       "/problems/invalid-body",
     ]);
-    await say(tail(1));
-    expect(wire.said.at(-2)).toMatchObject({ kind: "tailing", next: 2 });
+    await say(follow(1));
+    expect(wire.said.at(-2)).toMatchObject({ kind: "following", next: 2 });
   });
 
   test("of a log whose time is over finds none", async () => {
     const settings = { ...plainSettings, ttlSeconds: 10 };
     scene.run(createCommand("t", { settings }));
-    await say(tail(1, { log: "t" }));
+    await say(follow(1, { log: "t" }));
     scene.pass(60_000);
-    await say(tail(2, { log: "t" }));
+    await say(follow(2, { log: "t" }));
     expect(problems()).toEqual(["/problems/log-not-found"]);
   });
 
   test("has a number of its own, and there are so many at most", async () => {
-    await say(tail(1), tail(1));
-    await say(tail(1));
-    const { json } = problem(409, "tail-refused");
+    await say(follow(1), follow(1));
+    await say(follow(1));
+    const { json } = problem(409, "follow-refused");
     expect(wire.said.filter(({ kind }) => kind === "error")).toMatchObject([
       { problem: json },
       { problem: json },
     ]);
-    await say(...Array.from({ length: sessionLimits.tails }, (_, at) => tail(at + 2)));
+    await say(...Array.from({ length: sessionLimits.readers }, (_, at) => follow(at + 2)));
     expect(problems()).toHaveLength(3);
-    await say({ kind: "untail", tail: 1 }, tail(1));
+    await say({ kind: "unfollow", reader: 1 }, follow(1));
     expect(problems()).toHaveLength(4);
-    await say({ kind: "untail", tail: 2 });
-    await say(tail(1));
-    expect(wire.said.at(-1)).toMatchObject({ kind: "tailing", tail: 1 });
+    await say({ kind: "unfollow", reader: 2 });
+    await say(follow(1));
+    expect(wire.said.at(-1)).toMatchObject({ kind: "following", reader: 1 });
   });
 
   test("that was given up gives nothing more", async () => {
-    await say(tail(1), { kind: "untail", tail: 1 }, { kind: "untail", tail: 5 });
+    await say(follow(1), { kind: "unfollow", reader: 1 }, { kind: "unfollow", reader: 5 });
     scene.run(appendTo("a"));
     scene.pass();
-    expect(kinds().slice(1)).toEqual(["tailing", "untailed", "untailed"]);
-    expect(wire.saved?.tails).toEqual([]);
+    expect(kinds().slice(1)).toEqual(["following", "unfollowed", "unfollowed"]);
+    expect(wire.saved?.readers).toEqual([]);
   });
 
   test("without credit waits for some", async () => {
     scene.run(appendTo("a"));
-    await say(tail(1, { credit: 0 }));
+    await say(follow(1, { credit: 0 }));
     expect(seqs(1)).toEqual([]);
-    await say({ kind: "credit", tail: 1, bytes: 1 });
+    await say({ kind: "credit", reader: 1, bytes: 1 });
     expect(seqs(1)).toEqual([0]);
   });
 
   test("has the credit, too, that came before it had begun", async () => {
     scene.run(appendTo("a"));
-    await say(tail(1, { credit: 0 }), { kind: "credit", tail: 1, bytes: 100 });
-    expect(wire.said[1]).toMatchObject({ kind: "tailing", tail: 1, credit: 100 });
+    await say(follow(1, { credit: 0 }), { kind: "credit", reader: 1, bytes: 100 });
+    expect(wire.said[1]).toMatchObject({ kind: "following", reader: 1, credit: 100 });
     expect(seqs(1)).toEqual([0]);
-    await say(tail(2, { credit: sessionLimits.credit - 1_000 }), { kind: "credit", tail: 2, bytes: 10_000 });
+    await say(follow(2, { credit: sessionLimits.credit - 1_000 }), {
+      kind: "credit",
+      reader: 2,
+      bytes: 10_000,
+    });
     expect(wire.closed?.code).toBe(1008);
   });
 
-  test("pays for what is sent, and beyond its credit holds up all tails of the connection", async () => {
+  test("pays for what is sent, and beyond its credit holds up all live readers of the connection", async () => {
     scene.run(createCommand("b"));
     scene.run(appendTo("b"));
     // Stored, it has a sixth of this.
     await say(append(0, { records: [{ data: "\u0001".repeat(20_000) }] }));
-    await say(tail(1), tail(2, { log: "b", credit: 1_000 }));
+    await say(follow(1), follow(2, { log: "b", credit: 1_000 }));
     const { bytes } = wire.said.find(({ kind }) => kind === "records");
     expect(bytes).toBeGreaterThan(120_000);
     expect([seqs(1), seqs(2)]).toEqual([[0], []]);
-    await say({ kind: "credit", tail: 1, bytes });
+    await say({ kind: "credit", reader: 1, bytes });
     expect(seqs(2)).toEqual([0]);
-    await say({ kind: "untail", tail: 1 }, tail(3), tail(4, { log: "b", credit: 1_000 }));
+    await say({ kind: "unfollow", reader: 1 }, follow(3), follow(4, { log: "b", credit: 1_000 }));
     expect([seqs(3), seqs(4)]).toEqual([[0], []]);
-    await say({ kind: "untail", tail: 3 });
+    await say({ kind: "unfollow", reader: 3 });
     expect(seqs(4)).toEqual([0]);
   });
 
@@ -334,14 +343,14 @@ describe("a tail", () => {
     scene.run(createCommand("b"));
     scene.run(appendTo("b"));
     for (let batch = 0; batch < 8; batch += 1) scene.run(appendTo("a", { bytes: 20_000 }));
-    await say(...[1, 2, 3].map((number) => tail(number, { log: number === 3 ? "b" : "a", credit: 1_000 })));
+    await say(...[1, 2, 3].map((number) => follow(number, { log: number === 3 ? "b" : "a", credit: 1_000 })));
     const pages = () => wire.said.filter(({ kind }) => kind === "records");
     for (let paid = 0; paid < 9; paid += 1) {
       scene.pass(1_000);
-      const { tail, bytes } = pages()[paid];
-      await say({ kind: "credit", tail, bytes });
+      const { reader, bytes } = pages()[paid];
+      await say({ kind: "credit", reader, bytes });
     }
-    expect(pages().map(({ tail }) => tail)).toEqual([1, 1, 2, 3, 1, 2, 1, 2, 1, 2]);
+    expect(pages().map(({ reader }) => reader)).toEqual([1, 1, 2, 3, 1, 2, 1, 2, 1, 2]);
     expect(kinds()).not.toContain("dropped");
   });
 
@@ -349,9 +358,9 @@ describe("a tail", () => {
     scene.run(createCommand("b"));
     scene.run(appendTo("a", { bytes: 20_000 }));
     await say(
-      tail(1, { credit: 1_000 }),
-      tail(2, { log: "b", credit: 1_000 }),
-      tail(3, { credit: 0, from: "tail" }),
+      follow(1, { credit: 1_000 }),
+      follow(2, { log: "b", credit: 1_000 }),
+      follow(3, { credit: 0, from: "tail" }),
     );
     scene.run(appendTo("b"));
     scene.pass(5_000);
@@ -359,29 +368,29 @@ describe("a tail", () => {
     scene.run(appendTo("b"));
     scene.pass();
     expect(wire.said.filter(({ kind }) => kind === "dropped")).toEqual([
-      { kind: "dropped", tail: 1, resume: 1 },
+      { kind: "dropped", reader: 1, resume: 1 },
     ]);
     expect(seqs(2)).toEqual([0, 1]);
   });
 
-  test("that ends leaves the session and the other tails as they are", async () => {
+  test("that ends leaves the session and the other live readers as they are", async () => {
     scene.run(createCommand("b"));
-    await say(tail(1), tail(2, { log: "b" }), tail(3, { credit: 1 }));
+    await say(follow(1), follow(2, { log: "b" }), follow(3, { credit: 1 }));
     scene.run(appendTo("a"));
     scene.pass();
     scene.run({ kind: "close", name: "a", producer: null });
     scene.pass(6_000);
     scene.run({ kind: "delete", name: "b" });
     expect(wire.said.slice(-2)).toEqual([
-      { kind: "closed", tail: 1, next: 1 },
-      { kind: "deleted", tail: 2, next: 0 },
+      { kind: "closed", reader: 1, next: 1 },
+      { kind: "deleted", reader: 2, next: 0 },
     ]);
-    expect([wire.closed, wire.saved?.tails.map(({ id }) => id)]).toEqual([null, [3]]);
+    expect([wire.closed, wire.saved?.readers.map(({ id }) => id)]).toEqual([null, [3]]);
   });
 });
 
 test("a session takes no slot from its client", async () => {
-  await say(append(1, { slot: 0 }), tail(1, { slot: 0 }));
+  await say(append(1, { slot: 0 }), follow(1, { slot: 0 }));
   expect(problems()).toEqual(["/problems/invalid-body", "/problems/invalid-body"]);
   expect(scene.asked).toEqual([]);
 });
@@ -391,11 +400,11 @@ describe("a token", () => {
 
   test("is looked at for each message", async () => {
     open({ grant: of(["append"], "a") });
-    await say(append(0), append(1, { log: "b" }), tail(2));
+    await say(append(0), append(1, { log: "b" }), follow(2));
     expect(kinds().slice(1)).toEqual(["appended", "error", "error"]);
     open({ grant: of(["read"], "") });
-    await say(append(0), tail(2));
-    expect(kinds().slice(1)).toEqual(["error", "tailing"]);
+    await say(append(0), follow(2));
+    expect(kinds().slice(1)).toEqual(["error", "following"]);
     expect(problems()).toEqual(["/problems/forbidden"]);
   });
 
@@ -405,19 +414,22 @@ describe("a token", () => {
     const grant = { ...everything, expiresAt: scene.now() + 60_000 };
     const [asks, follows] = [scene.open({ grant }), scene.open({ grant })];
     ({ session, wire } = follows);
-    await say(tail(1));
+    await say(follow(1));
     const only = {
       grant: { ...grant, actions: [] },
-      tails: (wire.saved?.tails ?? []).map((saved) => ({ ...saved, id: 0 })),
+      readers: (wire.saved?.readers ?? []).map((saved) => ({ ...saved, id: 0 })),
     };
-    const [tails, events] = [scene.open({ kind: "tail", ...only }), scene.open({ kind: "events", ...only })];
+    const [single, events] = [
+      scene.open({ kind: "follow", ...only }),
+      scene.open({ kind: "events", ...only }),
+    ];
     scene.pass(60_000);
     asks.session.message(JSON.stringify(append(0)));
     scene.run(appendTo("a"));
-    const wires = [asks, follows, tails, events].map((opened) => opened.wire);
+    const wires = [asks, follows, single, events].map((opened) => opened.wire);
     expect(wires.map(({ closed }) => closed)).toEqual(Array(4).fill(expired));
     expect(events.wire.said).toEqual([expect.stringMatching(/^event: caught-up/)]);
-    expect(tails.wire.said.map(({ kind }) => kind)).toEqual(["tailing"]);
+    expect(single.wire.said.map(({ kind }) => kind)).toEqual(["following"]);
     expect(seqs(1)).toEqual([]);
   });
 });
@@ -455,7 +467,7 @@ describe("a session is ended", () => {
       "[]",
       '{"kind":"other"}',
       '{"kind":"append"}',
-      '{"kind":"credit","tail":1,"bytes":0}',
+      '{"kind":"credit","reader":1,"bytes":0}',
     ]) {
       open();
       expect(await ended(message)).toBe(1007);
@@ -468,7 +480,7 @@ describe("a session is ended", () => {
     expect(await ended(" ".repeat(sessionLimits.messageCharacters + 1))).toBe(1009);
     const long = "x".repeat(sessionLimits.shortCharacters);
     open();
-    expect(await ended(JSON.stringify(tail(1, { log: long })))).toBe(1007);
+    expect(await ended(JSON.stringify(follow(1, { log: long })))).toBe(1007);
     const large = JSON.stringify(append(0, { records: [{ data: long }] }));
     open({ grant: { ...everything, actions: ["read"] } });
     expect(await ended(large)).toBe(1009);
@@ -492,12 +504,12 @@ describe("a session is ended", () => {
     expect(await ended(large)).toBe(1008);
   });
 
-  test("by more credit than a tail may have", async () => {
-    await say(tail(1));
-    const more = sessionLimits.credit - TAIL_CREDIT;
-    await say({ kind: "credit", tail: 1, bytes: more }, { kind: "credit", tail: 2, bytes: more });
+  test("by more credit than a live reader may have", async () => {
+    await say(follow(1));
+    const more = sessionLimits.credit - READER_CREDIT;
+    await say({ kind: "credit", reader: 1, bytes: more }, { kind: "credit", reader: 2, bytes: more });
     expect(wire.closed).toBeNull();
-    await say({ kind: "credit", tail: 1, bytes: 1 });
+    await say({ kind: "credit", reader: 1, bytes: 1 });
     expect(wire.closed?.code).toBe(1008);
   });
 });
@@ -507,59 +519,61 @@ test("a ping that the platform does not answer is answered", async () => {
   expect(wire.said.at(-1)).toEqual({ kind: "pong" });
 });
 
-describe("the permits for tails at a node", () => {
-  test("bound tails that open together", async () => {
-    scene.tailPermits.take("", 99);
-    await say(tail(1), tail(2), tail(3));
-    expect(kinds()).toEqual(["welcome", "tailing", "error", "error"]);
+describe("the permits for live readers at a node", () => {
+  test("bound live readers that open together", async () => {
+    scene.readerPermits.take("", 99);
+    await say(follow(1), follow(2), follow(3));
+    expect(kinds()).toEqual(["welcome", "following", "error", "error"]);
     expect(problems()).toEqual(["/problems/too-many-requests", "/problems/too-many-requests"]);
-    expect(scene.tailPermits.total).toBe(100);
+    expect(scene.readerPermits.total).toBe(100);
   });
 
-  test("come back if a tail can't begin", async () => {
-    await say(tail(1, { log: "missing" }));
+  test("come back if a live reader can't begin", async () => {
+    await say(follow(1, { log: "missing" }));
     expect(problems()).toEqual(["/problems/log-not-found"]);
-    expect(scene.tailPermits.total).toBe(0);
+    expect(scene.readerPermits.total).toBe(0);
   });
 
-  test("come back once if the session ends while its tails open", async () => {
-    await say(tail(1));
-    const saying = say(tail(2), tail(3, { log: "missing" }));
-    expect(scene.tailPermits.total).toBe(3);
+  test("come back once if the session ends while its live readers open", async () => {
+    await say(follow(1));
+    const saying = say(follow(2), follow(3, { log: "missing" }));
+    expect(scene.readerPermits.total).toBe(3);
     session.gone();
     await saying;
-    expect(scene.tailPermits.total).toBe(0);
+    expect(scene.readerPermits.total).toBe(0);
   });
 });
 
 test("a session goes on from what was saved beside its socket", async () => {
   scene.run(appendTo("a"));
-  await say(tail(1), tail(2, { from: "tail" }));
+  await say(follow(1), follow(2, { from: "tail" }));
   if (wire.saved === null) throw new Error("nothing was saved");
   session.gone();
   const again = scene.open(wire.saved);
   scene.run(appendTo("a"));
   scene.pass();
-  const got = again.wire.said.filter(({ kind }) => kind === "records").map(({ tail, next }) => [tail, next]);
+  const got = again.wire.said
+    .filter(({ kind }) => kind === "records")
+    .map(({ reader, next }) => [reader, next]);
   expect(got).toEqual([
     [1, 2],
     [2, 2],
   ]);
 });
 
-describe("a tail from the snapshot", () => {
+describe("a live reader from the snapshot", () => {
   beforeEach(() => {
     scene.run(appendTo("a", { count: 4 }));
     scene.run(snapshotOf("a", 2));
   });
 
   test("gets it once, in its first records, and pays for it with credit", async () => {
-    await say(tail(1, { from: "snapshot" }), tail(2, { from: 2 }));
+    await say(follow(1, { from: "snapshot" }), follow(2, { from: 2 }));
     scene.run(appendTo("a"));
     scene.pass();
-    const [tailing, first, second] = wire.said.filter(({ tail }) => tail === 1);
-    const plain = wire.said.find(({ tail, kind }) => tail === 2 && kind === "records");
-    expect(tailing).toMatchObject({ next: 2, log_tail: 4 });
+    const [following, first, second] = wire.said.filter(({ reader }) => reader === 1);
+    const plain = wire.said.find(({ reader, kind }) => reader === 2 && kind === "records");
+    expect(following).toMatchObject({ next: 2, log_tail: 4 });
     expect(first).toMatchObject({ snapshot: { before: 2, data: "before 2" }, next: 4 });
     expect([second.snapshot, plain.snapshot, seqs(1)]).toEqual([undefined, undefined, [2, 3, 4]]);
     expect(first.bytes).toBeGreaterThan(plain.bytes + "before 2".length);
@@ -581,71 +595,71 @@ describe("a tail from the snapshot", () => {
   ])(
     "that waited for credit gets %s, also after the object lost its memory",
     async (_, meanwhile, expected) => {
-      await say(tail(1, { from: "snapshot", credit: 0 }));
+      await say(follow(1, { from: "snapshot", credit: 0 }));
       session.gone();
       ({ session, wire } = scene.open(wire.saved ?? {}));
       for (const command of meanwhile) scene.run(command);
-      await say({ kind: "credit", tail: 1, bytes: 1_000 });
+      await say({ kind: "credit", reader: 1, bytes: 1_000 });
       expect(wire.said.slice(1)).toMatchObject([expected]);
     },
   );
 });
 
-describe("a socket that is one tail", () => {
+describe("a socket that is one live reader", () => {
   const position = { name: "a", log: toIndex(2), next: toSeq(0), minIndex: toIndex(2), stalledAt: null };
   const only = (credit = 1_000) => [{ id: 0, ...position, credit }];
   const grant = { ...everything, actions: [], prefix: "a" };
 
   test("is confirmed, delivers, and takes credit", async () => {
-    open({ kind: "tail", grant, tails: only(1) });
+    open({ kind: "follow", grant, readers: only(1) });
     scene.run(appendTo("a"));
     scene.run(appendTo("a"));
     scene.pass();
     expect(wire.said).toMatchObject([
-      { kind: "tailing", tail: 0, next: 0, credit: 1 },
-      { kind: "records", tail: 0, next: 1 },
+      { kind: "following", reader: 0, next: 0, credit: 1 },
+      { kind: "records", reader: 0, next: 1 },
     ]);
-    await say({ kind: "credit", tail: 0, bytes: 1_000 });
+    await say({ kind: "credit", reader: 0, bytes: 1_000 });
     expect(seqs(0)).toEqual([0, 1]);
   });
 
   test("does nothing else", async () => {
-    open({ kind: "tail", grant, tails: only() });
-    await say(append(0), tail(1));
+    open({ kind: "follow", grant, readers: only() });
+    await say(append(0), follow(1));
     expect(problems()).toEqual(["/problems/forbidden", "/problems/forbidden"]);
   });
 
-  test("is closed where the tail ends, with a code that says why", async () => {
+  test("is closed where the live reader ends, with a code that says why", async () => {
     const ends: [string, () => void][] = [
       ["closed", () => scene.run({ kind: "close", name: "a", producer: null })],
       ["deleted", () => scene.run({ kind: "delete", name: "a" })],
     ];
     for (const [kind, happens] of ends) {
-      open({ kind: "tail", grant, tails: only() });
+      open({ kind: "follow", grant, readers: only() });
       happens();
-      expect(wire.said.at(-1)).toEqual({ kind, tail: 0, next: 0 });
+      expect(wire.said.at(-1)).toEqual({ kind, reader: 0, next: 0 });
       expect(wire.closed).toEqual({ code: kind === "closed" ? 1000 : 4002, reason: kind });
     }
   });
 
   test("says where to go on where it was slow", async () => {
-    open({ kind: "tail", grant, tails: only(1) });
+    open({ kind: "follow", grant, readers: only(1) });
     for (const _ of [1, 2, 3]) {
       scene.run(appendTo("a"));
       scene.pass(6_000);
     }
-    expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 0, resume: 1 });
+    expect(wire.said.at(-1)).toEqual({ kind: "dropped", reader: 0, resume: 1 });
     expect(wire.closed).toEqual({ code: 4000, reason: "dropped" });
-    open({ kind: "tail", grant, tails: only(0) });
+    open({ kind: "follow", grant, readers: only(0) });
     scene.run(appendTo("a", { count: 3 }));
     scene.run({ kind: "trim", name: "a", before: 2 });
-    await say({ kind: "credit", tail: 0, bytes: 1 });
-    expect(wire.said.at(-1)).toEqual({ kind: "trimmed", tail: 0, next: 0, earliest: 2 });
+    await say({ kind: "credit", reader: 0, bytes: 1 });
+    expect(wire.said.at(-1)).toEqual({ kind: "trimmed", reader: 0, next: 0, earliest: 2 });
     expect(wire.closed).toEqual({ code: 4001, reason: "trimmed" });
   });
 
   test("for events says it so", async () => {
-    open({ kind: "events", grant, tails: only(1) });
+    open({ kind: "events", grant, readers: only(1) });
     expect(wire.said.shift()).toBe('event: caught-up\ndata: {"next":0}\n\n');
     scene.run(appendTo("a", { count: 2 }));
     scene.run({ kind: "close", name: "a", producer: null });
@@ -654,8 +668,8 @@ describe("a socket that is one tail", () => {
     const event = (seq: number) =>
       `id: ${seq + 1}\nevent: record\ndata: {"seq":${seq},"timestamp":${timestamp},"headers":{},"base64":"AAAAAA=="}\n\n`;
     expect(wire.said).toEqual([event(0) + event(1)]);
-    expect(wire.saved?.tails[0]?.credit).toBe(1 - (event(0) + event(1)).length);
-    await say({ kind: "credit", tail: 0, bytes: 1_000 });
+    expect(wire.saved?.readers[0]?.credit).toBe(1 - (event(0) + event(1)).length);
+    await say({ kind: "credit", reader: 0, bytes: 1_000 });
     expect(wire.said.slice(1)).toEqual(['id: 2\nevent: closed\ndata: {"next":2}\n\n']);
     expect(wire.closed?.code).toBe(1000);
   });
@@ -668,19 +682,19 @@ describe("a request in the trace of its socket", () => {
   test("has a line that says what came of it, also after the object has lost its memory", async () => {
     open({ traceparent });
     await say(append(7), append(8, { log: "none" }));
-    await say(tail(1));
+    await say(follow(1));
     const { saved } = wire;
     const duration_ms = expect.any(Number);
     expect(scene.logged).toEqual([
       { ...ids, request: "append", id: 7, log: "a", outcome: "appended", seq: 0, duration_ms },
       { ...ids, request: "append", id: 8, log: "none", outcome: "log-not-found", duration_ms },
-      { ...ids, request: "tail", tail: 1, log: "a", outcome: "tailing", seq: 0, duration_ms },
+      { ...ids, request: "follow", reader: 1, log: "a", outcome: "following", seq: 0, duration_ms },
     ]);
     expect(saved).toMatchObject({ traceparent });
   });
 
   test("has none without a trace", async () => {
-    await say(append(7), tail(1));
+    await say(append(7), follow(1));
     expect(scene.logged).toEqual([]);
   });
 });

@@ -33,7 +33,7 @@ const numbered = (log: string, seq: number) => ({
   ...append(log, seq),
   producer: { id: "p", epoch: 0, seq },
 });
-const tail = (log: string, number = 0, from = 0) => ({ kind: "tail", tail: number, log, from });
+const follow = (log: string, number = 0, from = 0) => ({ kind: "follow", reader: number, log, from });
 const upTo = (count: number) => Array.from({ length: count }, (_, at) => at);
 
 describe.each(["main/1", "main/2"])("a session at %s from before a split", (node) => {
@@ -42,7 +42,7 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     ["without one", append],
   ])("loses, doubles and reorders nothing of a pipeline %s", async (_, batch) => {
     const old = new Station(fleet, node);
-    await old.request(tail(low, 0), tail(high, 1));
+    await old.request(follow(low, 0), follow(high, 1));
     plan();
     let count = 0;
     for (; !old.outcomes.includes("moved"); count += 1) {
@@ -55,12 +55,12 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     expect(stored).toBeGreaterThan(0);
     expect(ofHigh).toEqual(upTo(count).map((at) => (at < stored ? "appended" : "moved")));
     const ends = old.wire.said.filter(({ kind }) => kind === "moved");
-    expect(ends).toEqual([{ kind: "moved", tail: 1, next: old.texts(1).length }]);
+    expect(ends).toEqual([{ kind: "moved", reader: 1, next: old.texts(1).length }]);
 
     // A producer may also send again what is stored.
     const again = upTo(count).slice(batch === numbered ? 0 : stored);
     const next = new Station(fleet, "main~8/2");
-    await next.request(tail(high, 1, ends[0].next), ...again.map((at) => batch(high, at)));
+    await next.request(follow(high, 1, ends[0].next), ...again.map((at) => batch(high, at)));
     await next.until(() => next.texts(1).length >= count - ends[0].next);
     const all = upTo(count).map(String);
     expect([old.texts(0), [...old.texts(1), ...next.texts(1)]]).toEqual([all, all]);
@@ -73,8 +73,8 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     fork(otherLow, high);
     const session = new Station(fleet, node);
     split();
-    expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["appended", "tailing"]);
-    expect(await session.request(append(otherLow), tail(otherLow, 1))).toEqual(["moved", "moved"]);
+    expect(await session.request(append(otherHigh), follow(otherHigh))).toEqual(["appended", "following"]);
+    expect(await session.request(append(otherLow), follow(otherLow, 1))).toEqual(["moved", "moved"]);
   });
 
   test.each([
@@ -89,9 +89,9 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
       split();
       const slot = slotOf(low);
       fleet.ask("main/1", { kind: "command", command: { kind: "delete", name: otherHigh }, slot });
-      expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["moved", "moved"]);
+      expect(await session.request(append(otherHigh), follow(otherHigh))).toEqual(["moved", "moved"]);
       const led = new Station(fleet, node, { alias: { log: otherHigh, slot } });
-      expect(await led.request(append(otherHigh), tail(otherHigh))).toEqual([why, why]);
+      expect(await led.request(append(otherHigh), follow(otherHigh))).toEqual([why, why]);
     },
   );
 
@@ -99,9 +99,9 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     const session = new Station(fleet, node);
     split();
     run(createCommand(otherHigh), "main~8/1");
-    expect(await session.request(append(otherHigh), tail(otherHigh))).toEqual(["moved", "moved"]);
+    expect(await session.request(append(otherHigh), follow(otherHigh))).toEqual(["moved", "moved"]);
     const missing = ["log-not-found", "log-not-found"];
-    expect(await session.request(append(otherLow), tail(otherLow))).toEqual(missing);
+    expect(await session.request(append(otherLow), follow(otherLow))).toEqual(missing);
   });
 });
 
@@ -138,8 +138,8 @@ test("a session that an alias has led says that its log is missing only while th
   const leaves = new Station(fleet, "main/2", { alias: { log: otherLow, slot: slotOf(high) } });
   split();
   const missing = ["log-not-found", "log-not-found"];
-  expect(await stays.request(append(otherHigh), tail(otherHigh))).toEqual(missing);
-  expect(await leaves.request(append(otherLow), tail(otherLow))).toEqual(["moved", "moved"]);
+  expect(await stays.request(append(otherHigh), follow(otherHigh))).toEqual(missing);
+  expect(await leaves.request(append(otherLow), follow(otherLow))).toEqual(["moved", "moved"]);
 });
 
 test("a session in the new shard serves a fork whose name has stayed behind", async () => {
@@ -149,17 +149,17 @@ test("a session in the new shard serves a fork whose name has stayed behind", as
   expect(await session.request(append(otherLow), append(low))).toEqual(["appended", "moved"]);
 });
 
-test("a tail that moves before its snapshot is sent finds the snapshot in the new shard", async () => {
+test("a live reader that moves before its snapshot is sent finds the snapshot in the new shard", async () => {
   const old = new Station(fleet, "main/2");
   await old.request(append(high, 0), append(high, 1));
   const value = encodeRecords([{ format: "text", headers: [], value: new TextEncoder().encode("state") }]);
   run({ kind: "snapshot", name: high, before: toSeq(1), value });
-  const fromSnapshot = { ...tail(high), from: "snapshot" };
+  const fromSnapshot = { ...follow(high), from: "snapshot" };
   await old.request({ ...fromSnapshot, credit: 0 });
   split();
-  old.say({ kind: "credit", tail: 0, bytes: 1_000 });
+  old.say({ kind: "credit", reader: 0, bytes: 1_000 });
   await old.until(() => old.wire.said.at(-1).kind === "moved");
-  expect(old.wire.said.slice(-2)).toMatchObject([{ kind: "tailing" }, { kind: "moved", next: 1 }]);
+  expect(old.wire.said.slice(-2)).toMatchObject([{ kind: "following" }, { kind: "moved", next: 1 }]);
 
   const next = new Station(fleet, "main~8/2");
   await next.request(fromSnapshot);
@@ -169,25 +169,25 @@ test("a tail that moves before its snapshot is sent finds the snapshot in the ne
 });
 
 describe("a socket that slept through a split", () => {
-  /** The socket of a tail of `high`, at a node that has lost its memory. */
-  async function woken(kind: "session" | "tail" | "events" | "watch"): Promise<Station> {
+  /** The socket of a live reader of `high`, at a node that has lost its memory. */
+  async function woken(kind: "session" | "follow" | "events" | "watch"): Promise<Station> {
     const before = new Station(fleet, "main/3");
-    await before.request(tail(high));
+    await before.request(follow(high));
     split();
     fleet.restart("main/3");
     return new Station(fleet, "main/3", { ...before.wire.saved, kind });
   }
 
-  test("of a session ends the moved tail, and stays open", async () => {
+  test("of a session ends the moved live reader, and stays open", async () => {
     const session = await woken("session");
     await session.until(() => session.wire.said.length > 0);
-    expect(session.wire.said).toEqual([{ kind: "moved", tail: 0, next: 0 }]);
-    expect(session.wire.saved?.tails).toEqual([]);
-    expect(await session.request(tail(low))).toEqual(["tailing"]);
+    expect(session.wire.said).toEqual([{ kind: "moved", reader: 0, next: 0 }]);
+    expect(session.wire.saved?.readers).toEqual([]);
+    expect(await session.request(follow(low))).toEqual(["following"]);
   });
 
   test.each([
-    ["tail", ['{"kind":"moved","tail":0,"next":0}']],
+    ["follow", ['{"kind":"moved","reader":0,"next":0}']],
     ["events", []],
     ["watch", ["moved"]],
   ] as const)("of the kind %s is closed with 1012", async (kind, last) => {

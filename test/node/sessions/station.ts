@@ -9,13 +9,13 @@ import type { Request } from "../../../src/protocol/transport/requests.ts";
 import type { Fleet } from "../fleet.ts";
 import { type FakeBuffer, FakeWire, settled } from "./scene.ts";
 
-const tailOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, stallMs: 5_000 };
+const fanOutOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, stallMs: 5_000 };
 
 /** One socket at a node of a fleet, such as `main~8/2`. */
 export class Station implements SessionNode {
   readonly lastCall = { ms: 0 };
-  readonly tails: FanOut;
-  readonly tailPermits = new PermitPool(100);
+  readonly fanOut: FanOut;
+  readonly readerPermits = new PermitPool(100);
   readonly room = new PermitPool(8_388_608);
   readonly unread: Unread<FakeBuffer>;
   readonly wire = new FakeWire();
@@ -26,9 +26,9 @@ export class Station implements SessionNode {
   constructor(fleet: Fleet, name: string, parts: Partial<SessionState> = {}) {
     this.#fleet = fleet;
     this.#name = name;
-    this.tails = new FanOut(() => fleet.node(name).replica, fleet.host(name), tailOptions);
+    this.fanOut = new FanOut(() => fleet.node(name).replica, fleet.host(name), fanOutOptions);
     this.unread = new Unread(fleet.host(name), () => false);
-    const state = { kind: "session", cluster: "main", grant: everything, tails: [], ...parts } as const;
+    const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
     this.#session = new Session(this.wire, this, state);
   }
 
@@ -52,8 +52,8 @@ export class Station implements SessionNode {
 
   guard(run: () => void): void {
     run();
-    this.tails.settled();
-    this.#fleet.node(this.#name).followed(this.tails.hasSubscribers);
+    this.fanOut.settled();
+    this.#fleet.node(this.#name).followed(this.fanOut.hasReaders);
   }
 
   say(message: object): void {
@@ -76,7 +76,7 @@ export class Station implements SessionNode {
 
   /** The answers to requests so far: the kind of each, or its problem. */
   get outcomes(): readonly string[] {
-    const answers = this.wire.said.filter(({ kind }) => ["appended", "tailing", "error"].includes(kind));
+    const answers = this.wire.said.filter(({ kind }) => ["appended", "following", "error"].includes(kind));
     return answers.map(({ kind, problem }) => problem?.type.replace("/problems/", "") ?? kind);
   }
 
@@ -88,9 +88,9 @@ export class Station implements SessionNode {
     return this.outcomes.slice(length);
   }
 
-  /** The texts of the records that a tail has got. */
-  texts(tail: number): readonly string[] {
-    const pages = this.wire.said.filter((said) => said.kind === "records" && said.tail === tail);
+  /** The texts of the records that a live reader has got. */
+  texts(reader: number): readonly string[] {
+    const pages = this.wire.said.filter((said) => said.kind === "records" && said.reader === reader);
     return pages.flatMap(({ records }) => records.map(({ data }: { data: string }) => data));
   }
 }

@@ -21,7 +21,7 @@ function client(tenant: string) {
     await settled();
     scene.pass();
   };
-  const follow = () => say({ kind: "tail", tail: 1, log: "a", from: 0 });
+  const follow = () => say({ kind: "follow", reader: 1, log: "a", from: 0 });
   return { session, wire, say, follow, kinds: () => wire.said.slice(1).map(({ kind }) => kind) };
 }
 
@@ -32,15 +32,15 @@ function stalled(tenant: string, bytes: number = unreadBytesMax.records): FakeBu
   return buffer;
 }
 
-describe("the tails of a tenant with too many unread bytes", () => {
+describe("the live readers of a tenant with too many unread bytes", () => {
   test("get no records, whatever credit they bring", async () => {
     stalled("a");
     const { follow, say, kinds } = client("a");
     await follow();
-    await say({ kind: "credit", tail: 1, bytes: 100_000 });
-    await say({ kind: "untail", tail: 1 });
+    await say({ kind: "credit", reader: 1, bytes: 100_000 });
+    await say({ kind: "unfollow", reader: 1 });
     await follow();
-    expect(kinds()).toEqual(["tailing", "untailed", "tailing"]);
+    expect(kinds()).toEqual(["following", "unfollowed", "following"]);
   });
 
   test.each<[string, (buffer: FakeBuffer) => unknown]>([
@@ -51,10 +51,10 @@ describe("the tails of a tenant with too many unread bytes", () => {
     const buffer = stalled("a");
     const { follow, kinds } = client("a");
     await follow();
-    expect(kinds()).toEqual(["tailing"]);
+    expect(kinds()).toEqual(["following"]);
     free(buffer);
     scene.guard(() => scene.pass());
-    expect(kinds()).toEqual(["tailing", "records"]);
+    expect(kinds()).toEqual(["following", "records"]);
   });
 
   test("are dropped if there are new records after they have waited for too long", async () => {
@@ -63,14 +63,14 @@ describe("the tails of a tenant with too many unread bytes", () => {
     await follow();
     scene.pass(5_000);
     scene.run(appendTo("a"));
-    expect(wire.said.at(-1)).toEqual({ kind: "dropped", tail: 1, resume: 0 });
+    expect(wire.said.at(-1)).toEqual({ kind: "dropped", reader: 1, resume: 0 });
   });
 
   test("hold up no other tenant", async () => {
     stalled("a", unreadBytesMax.all);
     const { follow, kinds } = client("b");
     await follow();
-    expect(kinds()).toEqual(["tailing", "records"]);
+    expect(kinds()).toEqual(["following", "records"]);
   });
 });
 
@@ -78,9 +78,9 @@ describe("unread bytes", () => {
   test("close the sessions of a tenant that goes on asking for answers", async () => {
     stalled("a", unreadBytesMax.all - 2_000);
     const { say, wire, kinds } = client("a");
-    for (let tail = 0; tail < 10; tail += 1) await say({ kind: "untail", tail });
+    for (let reader = 0; reader < 10; reader += 1) await say({ kind: "unfollow", reader });
     expect(wire.closed?.code).toBe(closeCodes.overloaded);
-    expect(kinds()).toContain("untailed");
+    expect(kinds()).toContain("unfollowed");
   });
 
   test("include what each short message takes in memory, until that message is read", () => {
@@ -109,12 +109,12 @@ describe("unread bytes", () => {
     stalled("", 2 * unreadBytesMax.all);
     const clients = [client(""), client("a")];
     for (const { follow } of clients) await follow();
-    for (const { kinds } of clients) expect(kinds()).toEqual(["tailing", "records"]);
+    for (const { kinds } of clients) expect(kinds()).toEqual(["following", "records"]);
   });
 });
 
 describe("the sessions of a tenant", () => {
-  test("have no more tails together than its quota, until one ends, and leave permits for others", async () => {
+  test("have no more live readers together than its quota, until one ends, and leave permits for others", async () => {
     const clients = Array.from({ length: 100 }, () => client("a"));
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];

@@ -149,7 +149,7 @@ test("a log that has only a snapshot left is not made public without a yes", asy
 
 test("anonymous readers follow a public log through the cache, and its nodes serve them as one", async () => {
   expect(await run("logs", "create", "news", "--public")).toContain("everybody can read");
-  const [followers, polls] = [50, new Set<string>()];
+  const [crowd, polls] = [50, new Set<string>()];
   const anonymous = new Timberline({
     url: cluster.url,
     fetch: (url, init) => {
@@ -159,10 +159,10 @@ test("anonymous readers follow a public log through the cache, and its nodes ser
   });
   const news = admin.log("news");
   await news.append({ data: "first" });
-  const tails = Array.from({ length: followers }, () =>
+  const readers = Array.from({ length: crowd }, () =>
     anonymous.log("news").tail({ from: 0 })[Symbol.asyncIterator](),
   );
-  const next = () => Promise.all(tails.map(async (tail) => (await tail.next()).value?.data));
+  const next = () => Promise.all(readers.map(async (reader) => (await reader.next()).value?.data));
   expect(new Set(await next())).toEqual(new Set(["first"]));
   const command = new Program(join(cluster.directory, "anonymous"), { TIMBERLINE_URL: cluster.url });
   const following = command.start("tail", "-f", "news");
@@ -177,13 +177,13 @@ test("anonymous readers follow a public log through the cache, and its nodes ser
   const second = next();
   await expect
     .poll(async () => (await cluster.platform.usage()).workerRequests)
-    .toBeGreaterThanOrEqual(2 * followers);
+    .toBeGreaterThanOrEqual(2 * crowd);
   await news.append({ data: "second" }, { close: true });
   expect(new Set(await second)).toEqual(new Set(["second"]));
   // Each request at a node counts as a millisecond, and each poll would make at least two.
   const after = await workMs();
   expect(after).toBeGreaterThan(0);
-  expect(after - before).toBeLessThan(followers);
+  expect(after - before).toBeLessThan(crowd);
   expect([...polls]).toEqual([
     "?from=0&max_bytes=65536",
     "?from=1&max_bytes=65536&wait=30000&consistency=cached",

@@ -7,7 +7,7 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 
 const cluster = useCluster({ strict: { plan: "free" }, vars: { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" } });
 
-/** The usage, once nothing was billed for longer than any alarm of a node takes. A tail that is billed for waiting fails here. */
+/** The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed for waiting fails here. */
 async function usageAtRest(): Promise<Usage> {
   let before: Usage | null = null;
   const isAtRest = async (): Promise<boolean> => {
@@ -41,10 +41,10 @@ test("the day of a small site takes less than half of the free plan", async ({ a
     await client.cluster().status();
     await client.cluster().metrics();
   });
-  const tail = log.tail({ from: 100 })[Symbol.asyncIterator]();
-  const append = await costOf(() => Promise.all([tail.next(), log.append({ data: "x".repeat(1_000) })]));
+  const reader = log.tail({ from: 100 })[Symbol.asyncIterator]();
+  const append = await costOf(() => Promise.all([reader.next(), log.append({ data: "x".repeat(1_000) })]));
   const read = await costOf(async () => (await fetch(`${cluster.url}/v1/logs/visits/records`)).text());
-  await tail.return?.();
+  await reader.return?.();
 
   // Each append and each read starts the nodes too, which costs less than a look.
   const looks = attendedMs / watchMs.nodes + 86_400_000 / unattendedEveryMs + 200;

@@ -46,7 +46,7 @@ test("one append wakes 200 subscriptions, and leader and dispatcher do not call 
   await cluster.platform.set({ plan: "free", wayMs: 35 });
   const beganAt = performance.now();
   await send("POST", "orders", [1]);
-  // Only a tail watches: each other request would give the leader a shallow event.
+  // Only a live reader watches: each other request would give the leader a shallow event.
   const woken = new Set<unknown>();
   for await (const { json } of new Timberline({ url: cluster.url }).log("wakes").tail({ from: 0 }))
     if (woken.add(Object(json).subscription_id).size === count) break;

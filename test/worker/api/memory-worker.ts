@@ -142,8 +142,8 @@ function* acts(): Generator<readonly [string, () => unknown]> {
     ];
     yield [`${name} as a message`, () => parseMessage(shape(2 * mebibyte - 100))];
     yield [
-      `${name} in a tail`,
-      () => parseMessage(`{"kind":"tail","tail":1,"log":${shape(2 * mebibyte - 100)}}`),
+      `${name} in a live reader`,
+      () => parseMessage(`{"kind":"follow","reader":1,"log":${shape(2 * mebibyte - 100)}}`),
     ];
   }
   const escaped = `{"records":[{"data":"${"\\u0001".repeat(mebibyte - 1_000)}"}]}`;

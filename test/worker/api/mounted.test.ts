@@ -130,7 +130,7 @@ describe("with a login of the site", () => {
     expect(inQuery.status).toBe(403);
   });
 
-  test("a session, a tail and a subscription are for that caller too", async () => {
+  test("a session, a live reader and a subscription are for that caller too", async () => {
     const api = site({ root: admin, ann: own });
     await api.send("PUT", "/log/v1/logs/u%2Fann%2Fa", { headers: as("root") });
     const open = (path: string, headers: Record<string, string>) =>
@@ -138,8 +138,8 @@ describe("with a login of the site", () => {
     expect((await open("/log/v1/sessions", as("ann"))).status).toBe(101);
     expect((await open("/log/v1/logs/u%2Fann%2Fa/records", as("ann"))).status).toBe(101);
     const grant = { prefix: "u/ann/", expiresAt: 5_000 };
-    const tail = { prefix: "u/ann/a", expiresAt: 5_000 };
-    expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: tail } }]);
+    const reader = { prefix: "u/ann/a", expiresAt: 5_000 };
+    expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: reader } }]);
     expect((await open("/log/v1/sessions", {})).status).toBe(401);
     const subscription = "/log/v1/stream/__ds/subscriptions/s";
     // It would be the subscription u/ann/s.

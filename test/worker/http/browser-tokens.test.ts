@@ -27,7 +27,7 @@ const streams = [
   ["/v1/stream/a?offset=-1&live=sse&", {}],
   ["/v1/stream/a?offset=-1&", {}],
 ] as const;
-const followers: readonly (readonly [string, Record<string, string>])[] = [...sockets, ...streams];
+const readers: readonly (readonly [string, Record<string, string>])[] = [...sockets, ...streams];
 
 let api: Harness;
 /** All that was told to anybody: answers and lines on the console. */
@@ -112,7 +112,7 @@ describe("a token in a sub-protocol", () => {
 });
 
 describe("a token in the query", () => {
-  test.each(followers)("opens GET %s", async (path, headers) => {
+  test.each(readers)("opens GET %s", async (path, headers) => {
     const { status } = await open(`${path}${query(await signed())}`, headers);
     expect([101, 200]).toContain(status);
   });
@@ -128,7 +128,7 @@ describe("a token in the query", () => {
     },
   );
 
-  test.each(followers)("must expire within an hour to open GET %s", async (path, headers) => {
+  test.each(readers)("must expire within an hour to open GET %s", async (path, headers) => {
     const [late, endless] = [await signed({ exp: now + 3_700 }), await signed({ exp: undefined })];
     for (const token of [late, endless, ADMIN_TOKEN]) {
       const answer = await refused(`${path}${query(token)}`, headers);
@@ -139,7 +139,7 @@ describe("a token in the query", () => {
     expect(api.nodes.sockets).toEqual([]);
   });
 
-  test.each(followers)("that is not valid opens no GET %s, and is not told", async (path, headers) => {
+  test.each(readers)("that is not valid opens no GET %s, and is not told", async (path, headers) => {
     for (const token of [
       "nonsense",
       await signed({ exp: now - 600 }),
@@ -212,7 +212,7 @@ test("a local cluster without a secret takes what a page would send, and looks a
   await api.send("PUT", "/v1/logs/a");
   await api.send("POST", "/v1/logs/a/close");
   expect((await open("/v1/sessions", offering("timberline.v1", sealed("any")))).status).toBe(101);
-  for (const [path, headers] of followers)
+  for (const [path, headers] of readers)
     expect([101, 200]).toContain((await open(`${path}${query("any")}`, headers)).status);
   expect((await refused(`/v1/logs?${query("any")}`, {})).status).toBe(400);
 });

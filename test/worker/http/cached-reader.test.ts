@@ -8,7 +8,7 @@ import { pack } from "../../../src/core/log/packed.ts";
 import { plainSettings } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
-import type { Subscriber } from "../../../src/node/reading/replica.ts";
+import type { LiveReader } from "../../../src/node/reading/replica.ts";
 import { CROWD } from "../../../src/node/requests/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import type { Page } from "../../../src/protocol/transport/requests.ts";
@@ -91,9 +91,9 @@ beforeEach(async () => {
 });
 
 test.each(["native", "streams"] as const)(
-  "a crowd of %s followers costs the nodes what one does",
+  "a crowd of %s live readers costs the nodes what one does",
   async (protocol) => {
-    const crowd = { protocol, followers: 50, records: 5 };
+    const crowd = { protocol, readers: 50, records: 5 };
     expect(await readsOfCrowd({ ...crowd, isCached: false })).toBe(500);
     expect(await readsOfCrowd({ ...crowd, isCached: true })).toBe(10);
   },
@@ -400,9 +400,9 @@ describe("with real nodes", () => {
     const wait = () => answersOf(node, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
     const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: Page };
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
-    const tails = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
-    for (let at = 0; at < CROWD / 2; at += 1) tails.join({ position: { log: result.log } } as Subscriber);
-    tails.settled();
+    const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
+    for (let at = 0; at < CROWD / 2; at += 1) fanOut.join({ position: { log: result.log } } as LiveReader);
+    fanOut.settled();
     for (let at = 1; at < CROWD / 2; at += 1) wait();
     expect(await hintOf("a")).toBe(null);
     wait();

@@ -71,13 +71,13 @@ describe("a JSON value is kept as the text that was sent", () => {
     );
   });
 
-  test("in a session, and in its tails", async () => {
+  test("in a session, and in its live readers", async () => {
     const given = fc.array(anyJsonText, { minLength: 1, maxLength: 3 });
     await fc.assert(
       fc.asyncProperty(given, async (texts) => {
         const scene = new Scene();
         const { session, wire } = scene.open();
-        scene.guard(() => session.message('{"kind":"tail","tail":1,"log":"a","from":"earliest"}'));
+        scene.guard(() => session.message('{"kind":"follow","reader":1,"log":"a","from":"earliest"}'));
         const records = texts.map((text) => `{"json": ${text}}`);
         scene.guard(() => session.message(`{"kind":"append","id":1,"log":"a","records":[${records}]}`));
         await settled();

@@ -54,7 +54,7 @@ export const rehearse = command({
     yes,
     local: option("--local", "run the trial cluster on this machine, without an account"),
     regions: option("--regions <A,B,C>", "where its 3, 5 or 7 nodes live", regionList, "wnam,enam,weur"),
-    time: option("--time <TIME>", "how long writers and tails run", time, "10m"),
+    time: option("--time <TIME>", "how long writers and live readers run", time, "10m"),
     // More writers could use up the free plan's daily limit, and so stop the account's other objects.
     writers: option("--writers <N>", "the most appends at the same time", whole(8, 4_096), "128"),
     suite: option("--suite <PATTERN>", "run only the tests of the public suite whose names match", pattern),

@@ -61,7 +61,7 @@ export async function rehearse(plan: Plan, setting: Setting): Promise<readonly F
  */
 function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> {
   return {
-    "writers and tails": steadyLoad,
+    "writers and live readers": steadyLoad,
     billed: (trial) => bill(trial, stage),
     "round trips": roundTrips,
     latency: latencies,

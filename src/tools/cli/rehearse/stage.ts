@@ -13,7 +13,7 @@ import type { Work } from "../cost.ts";
 /** What a rehearsal will do. */
 export interface Plan {
   readonly regions: readonly Region[];
-  /** How long writers and tails run, ms. */
+  /** How long writers and live readers run, ms. */
   readonly time: number;
   /** The most appends at the same time. */
   readonly writers: number;

@@ -9,24 +9,24 @@ import { checked, type Finding, measured, type Plan, type Trial } from "./stage.
 
 const appendsPerS = 4;
 
-/** The connections of the two tails. Node 20 has no WebSocket. */
+/** The connections of the two live readers. Node 20 has no WebSocket. */
 const ways = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
 
-/** How long the tails may take to end once the log is closed, ms. */
-const tailsPatienceMs = 60_000;
+/** How long the live readers may take to end once the log is closed, ms. */
+const readersPatienceMs = 60_000;
 
 export type Entry = Pick<LogRecord, "seq" | "data">;
 
 export const steadyAppends = ({ time }: Plan): number => Math.ceil((appendsPerS * time) / 1_000);
 
-/** Appends at a steady rate while tails follow. Then each tail, and a read, must have exactly what was acknowledged. */
+/** Appends at a steady rate while live readers follow. Then each live reader, and a read, must have exactly what was acknowledged. */
 export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
   // The later split does not move this name, so nobody pays for a copy of these records.
   const log = client.log("steady-load");
   await log.create({}, { signal });
   const faults: string[] = [];
   const note = (error: unknown): void => void faults.push(sentenceOf(error));
-  const tails = ways.map((via) => {
+  const readers = ways.map((via) => {
     const seen: Entry[] = [];
     return { via, seen, ended: collect(log.tail({ from: 0, via, signal }), seen).catch(note) };
   });
@@ -39,19 +39,19 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
       .then(({ start }) => void acknowledged.push({ seq: start, data }), note);
   });
   await log.close({ signal });
-  const late = pause(tailsPatienceMs, signal).then(() => note("A tail did not end with its log."));
-  await Promise.race([Promise.all(tails.map(({ ended }) => ended)), late]);
+  const late = pause(readersPatienceMs, signal).then(() => note("A live reader did not end with its log."));
+  await Promise.race([Promise.all(readers.map(({ ended }) => ended)), late]);
   const stored = { via: "a read", seen: await collect(log.read({ signal })) };
-  for (const { via, seen } of [stored, ...tails]) {
+  for (const { via, seen } of [stored, ...readers]) {
     const fault = differenceOf(acknowledged, seen);
     if (fault !== null) faults.push(`By ${via}: ${fault}`);
   }
   const told = `${rounded(acknowledged.length)} of ${count(sent, "record")} acknowledged in ${span(time)}`;
   const rest =
     faults.length === 0
-      ? `a read and ${tails.length} tails have each once, in order`
+      ? `a read and ${readers.length} live readers have each once, in order`
       : `${count(faults.length, "fault")}: ${[...new Set(faults)].slice(0, 5).join(" ")}`;
-  return [checked("writers and tails", faults.length === 0, `${told}; ${rest}`)];
+  return [checked("writers and live readers", faults.length === 0, `${told}; ${rest}`)];
 }
 
 export async function collect(records: AsyncIterable<Entry>, seen: Entry[] = []): Promise<readonly Entry[]> {
@@ -71,7 +71,7 @@ export function differenceOf(acknowledged: readonly Entry[], seen: readonly Entr
 
 /** The work of the steady load, by the model of `npm run cost`. */
 export function steadyWork({ time, regions }: Plan, roundTripMs: number): Work {
-  // The tails come from one place, so they share a node.
+  // The live readers come from one place, so they share a node.
   const { requests, rows, activeS } = workOf({ appendsPerS, readers: 1, nodes: regions.length, roundTripMs });
   const seconds = time / 1_000;
   return { requests: requests * seconds, rows: rows * seconds, activeS: activeS * seconds };

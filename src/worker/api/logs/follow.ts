@@ -5,7 +5,12 @@ import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { nullIfProblem, Problem } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import { caughtUpAfter, formats, pongText } from "../../../protocol/sessions/messages.ts";
-import { ONLY_TAIL, positionAt, type SocketKind, TAIL_CREDIT } from "../../../protocol/sessions/protocol.ts";
+import {
+  ONLY_READER,
+  positionAt,
+  READER_CREDIT,
+  type SocketKind,
+} from "../../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import { isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
@@ -42,7 +47,7 @@ interface Followed {
 export async function followBySocket(followed: Followed): Promise<Response> {
   const protocol = protocolOf(followed.c);
   const first = await followed.reader.page(followed.query.from, 0);
-  return open(followed, first, "tail", protocol);
+  return open(followed, first, "follow", protocol);
 }
 
 /**
@@ -102,9 +107,9 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
 function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
   const { records, end } = formats.events;
   return [
-    isEmpty(page) && !page.snapshot ? utf8.encode(keepAliveComment) : records(ONLY_TAIL, page).message,
+    isEmpty(page) && !page.snapshot ? utf8.encode(keepAliveComment) : records(ONLY_READER, page).message,
     caughtUp,
-    isEnd(page) && end(ONLY_TAIL, { kind: "closed" }, page),
+    isEnd(page) && end(ONLY_READER, { kind: "closed" }, page),
   ].filter((event) => event instanceof Uint8Array);
 }
 
@@ -162,7 +167,7 @@ function renewals({ c, ctx, log, query }: Followed, state: Settings): readonly B
   if (state.ttlSeconds === null) return [];
   const renewed = async (): Promise<void> =>
     renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
-  // If the log is gone, the node ends the tail. If no node answers, the renewal is tried again later.
+  // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
   return [{ everyMs: waitWithin(state, longestBeatMs), run }];
 }
@@ -175,8 +180,8 @@ async function open(
 ): Promise<Response> {
   // The socket may only read this log.
   const grant = { actions: [], prefix: log, expiresAt };
-  const position = positionAt(log, first, TAIL_CREDIT);
-  // If the client's location is unknown, the leader has served the page. Tails should spread over the other nodes.
+  const position = positionAt(log, first, READER_CREDIT);
+  // If the client's location is unknown, the leader has served the page. Live readers should spread over the other nodes.
   const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
   return openSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
 }
@@ -226,7 +231,7 @@ interface EventOptions {
 
 /**
  * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
- * that wait here are at most the tail's credit plus one batch. The stream ends when the tail ends, after `lastsMs` (null: never),
+ * that wait here are at most the live reader's credit plus one batch. The stream ends when the live reader ends, after `lastsMs` (null: never),
  * or when `payer` has no room left. A new request then learns the reason, or continues at another node.
  */
 export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
@@ -241,7 +246,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   #isSilent = false;
   #isOver = false;
   #wake: () => void = () => {};
-  /** Credit of the tail that was used and not given back yet, bytes. */
+  /** Credit of the live reader that was used and not given back yet, bytes. */
   #taken = 0;
 
   constructor(socket: NodeSocket, options: EventOptions) {
@@ -304,8 +309,8 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   }
 
   #giveBack(): void {
-    if (this.#taken < TAIL_CREDIT / 2) return;
-    this.#socket.send(JSON.stringify({ kind: "credit", tail: ONLY_TAIL, bytes: this.#taken }));
+    if (this.#taken < READER_CREDIT / 2) return;
+    this.#socket.send(JSON.stringify({ kind: "credit", reader: ONLY_READER, bytes: this.#taken }));
     this.#taken = 0;
   }
 

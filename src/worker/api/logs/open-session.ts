@@ -9,7 +9,7 @@ import { serverMessage } from "../../../protocol/sessions/output.ts";
 import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import type { Holder } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
-import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
+import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
 import { accessTokenQuery } from "../../http/request-parts.ts";
@@ -24,7 +24,7 @@ const sessionLog = logName.optional().openapi({
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
 export const openSession = route({
   summary: "Append to many logs and follow many over one WebSocket",
-  description: `Appends are pipelined and acknowledged in their order; tails have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
+  description: `Appends are pipelined and acknowledged in their order; live readers have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
   allows: grantOf,
   security: [{ bearer: ["read", "append"] }],
   problems: ["upgrade-required"],
@@ -58,7 +58,7 @@ async function holderOf(ctx: RequestContext, log: string | null): Promise<Holder
 
 /** A token that may neither read nor append can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {
-  const grant = await authenticate(c, credentialOfFollower(c, false));
+  const grant = await authenticate(c, credentialOfReader(c, false));
   const action = grant.actions.find((one) => one !== "admin") ?? "read";
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;

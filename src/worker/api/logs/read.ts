@@ -13,7 +13,7 @@ import {
   type RequestContext,
 } from "../../../routing/context.ts";
 import { authorizeReader } from "../../auth/anonymous.ts";
-import { credentialOfFollower, isUpgrade } from "../../auth/credential.ts";
+import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { negotiate, prefersEvents } from "../../http/accept.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
@@ -67,14 +67,14 @@ export const readRecords = route({
   description:
     "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a long read.",
   // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
-  allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfFollower(c, prefersEvents(c))),
+  allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
   problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
   params: logParams,
   query: readQuery,
   headers: readHeaders,
   responses: {
-    101: { description: `With \`Upgrade: websocket\`: the log is followed, as tail 0. ${messageDocs}` },
+    101: { description: `With \`Upgrade: websocket\`: the log is followed, as reader 0. ${messageDocs}` },
     200: {
       description: "Records, in the format that `Accept` asks for.",
       headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },

@@ -111,7 +111,7 @@ describe("timberline rehearse", () => {
     expect(await run.ended).toMatchObject({ code: 130 });
     expect(statuses).toEqual([401, 401, 401, 404]);
     expect(report()).toContain("| cache | passed |");
-    expect(report()).toContain("| writers and tails | passed | 4 of 4 records");
+    expect(report()).toContain("| writers and live readers | passed | 4 of 4 records");
     expect(report()).toContain(
       "| billed | not run | Cloudflare's API answered: [hidden] may not read [hidden] |",
     );

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { TAIL_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
+import { READER_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
 import { eventStream } from "../../../../src/worker/api/logs/follow.ts";
 import { FakeSocket } from "../../../node/sessions/fake-socket.ts";
 
@@ -41,11 +41,11 @@ describe("an event stream", () => {
 
   test("gives credit back as its reader takes what came, and no sooner", async () => {
     await next();
-    socket.say("x".repeat(TAIL_CREDIT / 2 - 1));
+    socket.say("x".repeat(READER_CREDIT / 2 - 1));
     socket.say("yy");
     expect(socket.sent).toEqual([]);
     await next();
-    expect(socket.sent).toEqual([{ kind: "credit", tail: 0, bytes: TAIL_CREDIT / 2 + 1 }]);
+    expect(socket.sent).toEqual([{ kind: "credit", reader: 0, bytes: READER_CREDIT / 2 + 1 }]);
     await next();
     socket.say("z");
     await next();

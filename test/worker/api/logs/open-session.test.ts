@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { TAIL_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
+import { READER_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
 import { CLOCK_TOLERANCE_S } from "../../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, withLog } from "../harness.ts";
 
@@ -114,7 +114,7 @@ describe("a socket is opened", () => {
     expect(api.nodes.sockets).toEqual([]);
   });
 
-  test("for a tail, if the token allows to read the log; and it allows nothing else", async () => {
+  test("for a live reader, if the token allows to read the log; and it allows nothing else", async () => {
     await open("/v1/logs/a/records", await bearer({ actions: ["read", "append"], prefix: "" }));
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant: { actions: [], prefix: "a" } } }]);
     const other = await bearer({ actions: ["read"], prefix: "b" });
@@ -158,7 +158,7 @@ describe("an event stream", () => {
   });
 });
 
-describe("a tail over a WebSocket", () => {
+describe("a live reader over a WebSocket", () => {
   test("begins where a read would", async () => {
     await api.appendRecords("a", { data: "0" }, { data: "1" }, { data: "2" });
     for (const from of ["earliest", "1", "-1", "tail"]) await open(`/v1/logs/a/records?from=${from}`);
@@ -167,11 +167,11 @@ describe("a tail over a WebSocket", () => {
     expect(positions[0]).toMatchObject({
       name: "a",
       log: 1,
-      credit: TAIL_CREDIT,
+      credit: READER_CREDIT,
       minIndex: 2,
       stalledAt: null,
     });
-    expect(api.nodes.sockets[0]?.opening).toMatchObject({ kind: "tail", cluster: "main" });
+    expect(api.nodes.sockets[0]?.opening).toMatchObject({ kind: "follow", cluster: "main" });
   });
 
   test("that can't begin is refused before it is a WebSocket", async () => {
@@ -203,7 +203,7 @@ describe("events", () => {
   const ask = (query = "", headers: Record<string, string> = {}) =>
     api.request("GET", `/v1/logs/a/records${query}`, { headers: { ...events, ...headers } });
 
-  test("come from a tail at a node", async () => {
+  test("come from a live reader at a node", async () => {
     await api.appendRecords("a", { data: "0" }, { data: "1" });
     const response = await ask("?from=1");
     expect([response.status, response.headers.get("Content-Type")]).toEqual([200, "text/event-stream"]);

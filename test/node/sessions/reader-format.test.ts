@@ -23,11 +23,11 @@ function pageOf(count: number): Page {
   return page;
 }
 
-test("a page is written once for all tails of one number, and is not kept for each other number", () => {
+test("a page is written once for all live readers of one number, and is not kept for each other number", () => {
   const page = pageOf(2);
   const first = messageFormat.records(0, page);
   const other = messageFormat.records(1, page);
-  expect(JSON.parse(String(other.message))).toEqual({ ...JSON.parse(String(first.message)), tail: 1 });
+  expect(JSON.parse(String(other.message))).toEqual({ ...JSON.parse(String(first.message)), reader: 1 });
   expect(messageFormat.records(0, page)).toBe(first);
   expect(messageFormat.records(1, page)).not.toBe(other);
 });

@@ -1,13 +1,13 @@
 import { isProblem } from "../../../src/client/errors.ts";
-import type { TailOptions } from "../../../src/client/tailing.ts";
+import type { TailOptions } from "../../../src/client/live-reader.ts";
 import { clientOf, crashLeader, expectEqual, type Scenario } from "./scenario.ts";
 
 type Via = Pick<TailOptions, "via">;
 
-/** A tail sees each record once and in order while leaders crash, and ends when the log is closed. */
-export function tailWhileLeadersCrash(options: Via = {}): Scenario {
+/** A live reader sees each record once and in order while leaders crash, and ends when the log is closed. */
+export function followWhileLeadersCrash(options: Via = {}): Scenario {
   return async (setting) => {
-    const log = clientOf(setting).log(`scenario-tail-${options.via}`);
+    const log = clientOf(setting).log(`scenario-readers-${options.via}`);
     await log.create();
     const read = async (): Promise<readonly unknown[]> => {
       const seen: unknown[] = [];
@@ -30,8 +30,8 @@ export function tailWhileLeadersCrash(options: Via = {}): Scenario {
   };
 }
 
-/** A tail that waits learns that its log is deleted. A reader that stops leaves nothing behind. */
-export function tailsEnd(options: Via = {}): Scenario {
+/** A live reader that waits learns that its log is deleted. A reader that stops leaves nothing behind. */
+export function readersEnd(options: Via = {}): Scenario {
   return async (setting) => {
     const log = clientOf(setting).log(`scenario-end-${options.via}`);
     await log.create();

@@ -1,7 +1,7 @@
 import { type Dispatcher, request } from "undici";
 import { sentEvents } from "./events.ts";
 
-/** A record as a subscriber sees it. */
+/** A record as a reader sees it. */
 export interface Seen {
   readonly seq: number;
   readonly data: string;

@@ -1,6 +1,6 @@
 import type { FollowOptions, Seen } from "./follow-events.ts";
 
-/** Credit is returned in portions of this size, bytes: half of the initial credit of a tail. */
+/** Credit is returned in portions of this size, bytes: half of the initial credit of a live reader. */
 const GRANT_BYTES = 32_768;
 
 interface Message {
@@ -20,7 +20,7 @@ export function followSocket({ url, from, signal, onOpen, onRecord }: FollowOpti
     for (const record of records) onRecord(record);
     taken += bytes;
     if (taken < GRANT_BYTES) return;
-    socket.send(JSON.stringify({ kind: "credit", tail: 0, bytes: taken }));
+    socket.send(JSON.stringify({ kind: "credit", reader: 0, bytes: taken }));
     taken = 0;
   });
   socket.addEventListener("open", onOpen);

@@ -7,28 +7,28 @@ import { fileURLToPath } from "node:url";
 import { steadily } from "../src/tools/cli/measure.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
 import { untilServed } from "../src/tools/local/requests.ts";
+import type { Task } from "./live-readers/readers.ts";
+import type { Report } from "./live-readers/tally.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
-import type { Task } from "./tails/subscribers.ts";
-import type { Report } from "./tails/tally.ts";
 
-const LOG = "tails";
+const LOG = "followed";
 const SECONDS = "30";
 const EVENTS = "500";
 const SOCKETS = "500";
 const RATE = "100";
-const SUBSCRIBERS = fileURLToPath(new URL("./tails/subscribers.ts", import.meta.url));
+const READERS = fileURLToPath(new URL("./live-readers/readers.ts", import.meta.url));
 const ANSWER_TIMEOUT_MS = 90_000;
 
-const USAGE = `Usage: npm run check:tails -- [options]
+const USAGE = `Usage: npm run check:live-readers -- [options]
 
-Starts a new local cluster of three nodes. Many subscribers in another process follow one log, each over its own
-connection, while records are appended at a steady rate. Every subscriber must see every record once and in order.
+Starts a new local cluster of three nodes. Many readers in another process follow one log, each over its own
+connection, while records are appended at a steady rate. Every reader must see every record once and in order.
 Exits with 1 if a record is lost, repeated or out of order.
 
   --seconds N    How long records are appended (default ${SECONDS})
   --rate N       Records per second, each in its own append (default ${RATE})
-  --events N     Subscribers that follow by server-sent events (default ${EVENTS})
-  --sockets N    Subscribers that follow over a WebSocket (default ${SOCKETS})
+  --events N     Readers that follow by server-sent events (default ${EVENTS})
+  --sockets N    Readers that follow over a WebSocket (default ${SOCKETS})
   --help         Show this`;
 
 await runProgram(USAGE, async () => {
@@ -44,7 +44,7 @@ await runProgram(USAGE, async () => {
   const rate = integerOption("rate", values.rate, 1, 10_000);
   const events = integerOption("events", values.events, 0, 10_000);
   const sockets = integerOption("sockets", values.sockets, 0, 10_000);
-  const directory = await mkdtemp(join(tmpdir(), "timberline-tails-"));
+  const directory = await mkdtemp(join(tmpdir(), "timberline-readers-"));
   try {
     await withCluster({ data: join(directory, "data"), nodes: 3, port: 0, strict: false }, ({ url }) =>
       check(url, { events, sockets }, { rate, seconds }),
@@ -67,16 +67,16 @@ interface Load {
 async function check(url: string, counts: Omit<Task, "url">, load: Load): Promise<void> {
   await untilServed(new URL(`/v1/logs/${LOG}`, url), { method: "PUT" });
   const records = new URL(`/v1/logs/${LOG}/records`, url);
-  const subscribers = fork(SUBSCRIBERS);
+  const readers = fork(READERS);
   try {
-    subscribers.send({ url: records.href, ...counts } satisfies Task);
-    await heard(subscribers);
+    readers.send({ url: records.href, ...counts } satisfies Task);
+    await heard(readers);
     console.log(`Connected  ${counts.events} by events, ${counts.sockets} by WebSocket`);
     const total = await write(records, load);
-    subscribers.send(total);
-    judge(await heard<Report>(subscribers), total);
+    readers.send(total);
+    judge(await heard<Report>(readers), total);
   } finally {
-    subscribers.kill();
+    readers.kill();
   }
 }
 
@@ -84,7 +84,7 @@ async function check(url: string, counts: Omit<Task, "url">, load: Load): Promis
 async function heard<T>(process: ChildProcess): Promise<T> {
   const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
   const died = once(process, "exit", { signal }).then(() => {
-    throw new Error("The subscribers' process died");
+    throw new Error("The readers' process died");
   });
   const [message] = await Promise.race([once(process, "message", { signal }), died]);
   return message as T;
@@ -106,11 +106,11 @@ function append(url: URL): Promise<Appended> {
 }
 
 function judge(report: Report, total: number): void {
-  const { subscribers, records, reconnects, faultCount, p50Ms, p99Ms, maxMs } = report;
-  console.log(`Delivered  ${records} records to ${subscribers} subscribers, ${reconnects} reconnects`);
+  const { readers, records, reconnects, faultCount, p50Ms, p99Ms, maxMs } = report;
+  console.log(`Delivered  ${records} records to ${readers} readers, ${reconnects} reconnects`);
   console.log(`Delay      p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs.toFixed(0)} ms`);
   for (const line of [...report.faults, ...report.breaks]) console.error(line);
-  if (faultCount > 0 || records !== total * subscribers)
-    throw new Error(`${faultCount} faults, and ${records} records instead of ${total * subscribers}`);
-  console.log("Every subscriber saw every record once and in order.");
+  if (faultCount > 0 || records !== total * readers)
+    throw new Error(`${faultCount} faults, and ${records} records instead of ${total * readers}`);
+  console.log("Every reader saw every record once and in order.");
 }

@@ -1,6 +1,6 @@
 /**
- * Many subscribers of one log, in a separate process. It receives the log to follow, reports when all are connected, receives
- * the final number of records, and reports what the subscribers saw.
+ * Many readers of one log, in a separate process. It receives the log to follow, reports when all are connected, receives
+ * the final number of records, and reports what the readers saw.
  */
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
@@ -10,7 +10,7 @@ import { type FollowOptions, followEvents } from "./follow-events.ts";
 import { followSocket } from "./follow-socket.ts";
 import { Tally } from "./tally.ts";
 
-/** The log to follow, and the number of subscribers. */
+/** The log to follow, and the number of readers. */
 export interface Task {
   readonly url: string;
   readonly events: number;
@@ -32,10 +32,10 @@ const follows = [
   ...Array.from({ length: task.events }, () => byEvents),
   ...Array.from({ length: task.sockets }, () => followSocket),
 ];
-/** The next record of each subscriber. */
+/** The next record of each reader. */
 const nexts = follows.map(() => 0);
 let connected = 0;
-const ended = Promise.all(follows.map(subscribe));
+const ended = Promise.all(follows.map(keepFollowing));
 const [total] = (await once(process, "message")) as [number];
 await untilAllSaw(total);
 stop.abort();
@@ -44,7 +44,7 @@ process.send?.(tally.report(follows.length));
 process.disconnect();
 
 /** Follows until it is stopped. When a connection ends, it continues at the same record with a new one. */
-async function subscribe(follow: Follow, at: number): Promise<void> {
+async function keepFollowing(follow: Follow, at: number): Promise<void> {
   const url = new URL(task.url);
   let isFirst = true;
   while (!stop.signal.aborted) {
@@ -67,7 +67,7 @@ async function subscribe(follow: Follow, at: number): Promise<void> {
 
 /** The text of a record is the time at which it was sent. */
 function see(at: number, { seq, data }: { readonly seq: number; readonly data: string }): void {
-  tally.saw(`Subscriber ${at}`, nexts[at] ?? 0, seq, Number(data));
+  tally.saw(`Reader ${at}`, nexts[at] ?? 0, seq, Number(data));
   nexts[at] = seq + 1;
 }
 
@@ -75,5 +75,5 @@ async function untilAllSaw(records: number): Promise<void> {
   const deadline = performance.now() + PATIENCE_MS;
   while (nexts.some((next) => next < records) && performance.now() < deadline) await setTimeout(50);
   for (const [at, next] of nexts.entries())
-    if (next < records) tally.fault(`Subscriber ${at} saw nothing after record ${next - 1} of ${records}`);
+    if (next < records) tally.fault(`Reader ${at} saw nothing after record ${next - 1} of ${records}`);
 }

@@ -1,9 +1,9 @@
 /** Longer delays count as this, ms. */
 const DELAY_MS_MAX = 60_000;
 
-/** The results of all subscribers, in a form that can be sent to another process. */
+/** The results of all readers, in a form that can be sent to another process. */
 export interface Report {
-  readonly subscribers: number;
+  readonly readers: number;
   readonly records: number;
   /** Connections that ended and were opened again at the same record. */
   readonly reconnects: number;
@@ -19,7 +19,7 @@ export interface Report {
 
 const SHOWN_MAX = 10;
 
-/** Checks and counts what many subscribers see. */
+/** Checks and counts what many readers see. */
 export class Tally {
   /** The number of records by delay in whole ms. */
   readonly #delays = new Uint32Array(DELAY_MS_MAX + 1);
@@ -30,9 +30,9 @@ export class Tally {
   #reconnects = 0;
   #maxMs = 0;
 
-  /** A subscriber that wanted the record `wanted` got `seq`, sent at `sentAt` (ms since the epoch). */
-  saw(subscriber: string, wanted: number, seq: number, sentAt: number): void {
-    if (seq !== wanted) this.fault(`${subscriber} wanted record ${wanted} and got ${seq}`);
+  /** A reader that wanted the record `wanted` got `seq`, sent at `sentAt` (ms since the epoch). */
+  saw(reader: string, wanted: number, seq: number, sentAt: number): void {
+    if (seq !== wanted) this.fault(`${reader} wanted record ${wanted} and got ${seq}`);
     const delayMs = Math.max(0, performance.timeOrigin + performance.now() - sentAt);
     const bucket = Math.min(DELAY_MS_MAX, Math.floor(delayMs));
     this.#delays[bucket] = (this.#delays[bucket] ?? 0) + 1;
@@ -53,9 +53,9 @@ export class Tally {
     this.#reconnects += 1;
   }
 
-  report(subscribers: number): Report {
+  report(readers: number): Report {
     return {
-      subscribers,
+      readers,
       records: this.#records,
       reconnects: this.#reconnects,
       faults: this.#faults,

@@ -1,6 +1,6 @@
 import { steadily } from "../../src/tools/cli/measure.ts";
-import type { Seen } from "../tails/follow-events.ts";
-import { followSocket } from "../tails/follow-socket.ts";
+import type { Seen } from "../live-readers/follow-events.ts";
+import { followSocket } from "../live-readers/follow-socket.ts";
 import type { Server, Work, Works } from "./contender.ts";
 import { loadResult } from "./load.ts";
 
@@ -8,29 +8,29 @@ import { loadResult } from "./load.ts";
 type MakeLog = (server: Server, name: string) => Promise<string>;
 
 interface Audience {
-  readonly tails: number;
+  readonly readers: number;
   /** Records a second. */
   readonly rate: number;
 }
 
 /** Connections that follow a log, while records are appended at a steady rate. */
-export const tailing = (makeLog: MakeLog): Works => ({
-  "tail-1": tailWork(makeLog, { tails: 1, rate: 20 }, "delays"),
-  "tail-100": tailWork(makeLog, { tails: 100, rate: 100 }, "delays"),
-  "tail-1000": tailWork(makeLog, { tails: 1_000, rate: 20 }, "delays"),
-  "tail-append": tailWork(makeLog, { tails: 1_000, rate: 20 }, "appends"),
+export const following = (makeLog: MakeLog): Works => ({
+  "follow-1": followWork(makeLog, { readers: 1, rate: 20 }, "delays"),
+  "follow-100": followWork(makeLog, { readers: 100, rate: 100 }, "delays"),
+  "follow-1000": followWork(makeLog, { readers: 1_000, rate: 20 }, "delays"),
+  "follow-append": followWork(makeLog, { readers: 1_000, rate: 20 }, "appends"),
 });
 
-/** Measures how long records are on the way from their writer to each tail, or how long their appends take. */
-function tailWork(makeLog: MakeLog, { tails, rate }: Audience, measured: "delays" | "appends"): Work {
+/** Measures how long records are on the way from their writer to each live reader, or how long their appends take. */
+function followWork(makeLog: MakeLog, { readers, rate }: Audience, measured: "delays" | "appends"): Work {
   let log = new URL("about:blank");
   let see = (_sentAt: number): void => {};
-  let audience: Tails | null = null;
+  let audience: Readers | null = null;
   return {
     records: 1,
     async prepare(server) {
-      log = new URL(await makeLog(server, `bench-tails-${tails}-${measured}`), server.url);
-      audience = new Tails(log, tails, (sentAt) => see(sentAt));
+      log = new URL(await makeLog(server, `bench-readers-${readers}-${measured}`), server.url);
+      audience = new Readers(log, readers, (sentAt) => see(sentAt));
       await audience.connect();
     },
     async run(_server, seconds) {
@@ -38,7 +38,7 @@ function tailWork(makeLog: MakeLog, { tails, rate }: Audience, measured: "delays
       const startedAt = performance.now();
       const delaysMs: number[] = [];
       const { promise: allSeen, resolve } = Promise.withResolvers<void>();
-      const deliveries = Math.ceil(rate * seconds) * tails;
+      const deliveries = Math.ceil(rate * seconds) * readers;
       see = (sentAt) => {
         if (delaysMs.push(performance.now() - sentAt) === deliveries) resolve();
       };
@@ -49,8 +49,8 @@ function tailWork(makeLog: MakeLog, { tails, rate }: Audience, measured: "delays
   };
 }
 
-/** The tails of a log. They stay until the server ends, or another workload crashes the node that they are at. */
-class Tails {
+/** The live readers of a log. They stay until the server ends, or another workload crashes the node that they are at. */
+class Readers {
   readonly #log: URL;
   readonly #see: (sentAt: number) => void;
   /** Where those that are not connected go on. */
@@ -88,6 +88,6 @@ async function append(log: URL): Promise<number> {
   const headers = { "content-type": "text/plain" };
   const response = await fetch(log, { method: "POST", headers, body: String(sentAt).padEnd(100) });
   await response.arrayBuffer();
-  if (!response.ok) throw new Error(`An append beside tails: ${response.status}`);
+  if (!response.ok) throw new Error(`An append beside live readers: ${response.status}`);
   return performance.now() - sentAt;
 }

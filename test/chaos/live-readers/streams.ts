@@ -1,5 +1,5 @@
-import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
-import type { FollowerPlan } from "../world/plan.ts";
+import { type SentEvent, sentEvents } from "../../../scripts/live-readers/events.ts";
+import type { LiveReaderPlan } from "../world/plan.ts";
 import type { Connect, Observer } from "./form.ts";
 import { locationHeaders } from "./native-queries.ts";
 import { StreamRecords } from "./stream-records.ts";
@@ -17,7 +17,7 @@ interface Control {
   readonly streamClosed?: boolean;
 }
 
-function streamUrl(plan: FollowerPlan, url: string, live: string, { offset, cursor }: Position): URL {
+function streamUrl(plan: LiveReaderPlan, url: string, live: string, { offset, cursor }: Position): URL {
   const stream = new URL(`/v1/stream/${plan.log.name}`, url);
   const query = cursor === null ? { offset, live } : { offset, live, cursor };
   stream.search = String(new URLSearchParams(query));
@@ -27,7 +27,7 @@ function streamUrl(plan: FollowerPlan, url: string, live: string, { offset, curs
 /**
  * Follows a stream by server-sent events (Durable Streams §5.8). Data without a following control event does not count.
  */
-export function followStreamEvents(plan: FollowerPlan, observer: Observer): Connect {
+export function followStreamEvents(plan: LiveReaderPlan, observer: Observer): Connect {
   const at: Position = { offset: "-1", cursor: null };
   const records = new StreamRecords(plan.log.kind, observer);
   observer.begins(0);
@@ -51,7 +51,7 @@ export function followStreamEvents(plan: FollowerPlan, observer: Observer): Conn
 }
 
 /** Follows a stream by long polls (Durable Streams §5.7). */
-export function followStreamPolls(plan: FollowerPlan, observer: Observer): Connect {
+export function followStreamPolls(plan: LiveReaderPlan, observer: Observer): Connect {
   const at: Position = { offset: "-1", cursor: null };
   const records = new StreamRecords(plan.log.kind, observer);
   observer.begins(0);

@@ -16,12 +16,12 @@ import {
 } from "./reading.ts";
 import { Socket, webSocketOf } from "./socket.ts";
 
-/** Where a tail begins, and by which connection. */
+/** Where a live reader begins, and by which connection. */
 export interface TailOptions<From = Position> extends Pick<ReadOptions, "consistency" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
-   * Called once, when the loop has handled everything that the log had when the tail began. That happens in an empty log too.
+   * Called once, when the loop has handled everything that the log had when the live reader began. That happens in an empty log too.
    * @default none
    */
   readonly onCaughtUp?: () => void;
@@ -50,17 +50,17 @@ const shortMs = 400;
 const retryMs = 600_000;
 
 /**
- * Follows a log until it is closed. Throws the problem that ends the tail, or the signal's reason.
+ * Follows a log until it is closed. Throws the problem that ends the live reader, or the signal's reason.
  *
- * A tail begins with a request for a page, and sends another request after each lost connection. The answer has the next records,
+ * A live reader begins with a request for a page, and sends another request after each lost connection. The answer has the next records,
  * or says why there are none. So it does not matter how a connection ends, or whether it opens at all.
  */
-export class Tail {
+export class LiveReader {
   readonly #connection: Connection;
   readonly #path: string;
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
-  /** The ways that this tail tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
+  /** The ways that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
   readonly #ways: readonly Way[];
   /** How many of the ways have failed although requests work, and when the last one did. */
   #waysFailed = 0;
@@ -68,9 +68,9 @@ export class Tail {
   /** The first record that is not read yet. */
   #next = 0;
   #failures = 0;
-  /** The log's tail when this tail began. Infinite once the reader has caught up with it. */
+  /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
-  /** When the server last said that the log is crowded. For `retryMs` after that, the tail polls through the cache. */
+  /** When the server last said that the log is crowded. For `retryMs` after that, the live reader polls through the cache. */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the way that the options force. */
@@ -102,7 +102,7 @@ export class Tail {
     }
   }
 
-  /** A tail delivers the same records with any consistency. So the server's hint counts, unless the caller has chosen. */
+  /** A live reader delivers the same records with any consistency. So the server's hint counts, unless the caller has chosen. */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
     const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < retryMs;
@@ -124,7 +124,7 @@ export class Tail {
       if (update === "deleted")
         throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
       isOpen = true;
-      this.#next = advanced(this.#next, (update.at(-1)?.seq ?? this.#next - 1) + 1, "a tail");
+      this.#next = advanced(this.#next, (update.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
       yield { records: update };
       this.#taken();
     }
@@ -136,7 +136,7 @@ export class Tail {
     return "lost";
   }
 
-  /** The reader has handled the records so far, and asks for more. */
+  /** The caller has handled the records so far, and asks for more. */
   #taken(): void {
     if (this.#next < this.#catchUpTo) return;
     this.#catchUpTo = Number.POSITIVE_INFINITY;
@@ -192,24 +192,24 @@ type Update = readonly WireRecord[] | "closed" | "deleted";
  */
 type Live = AsyncGenerator<Update, void, undefined>;
 
-/** Whether a tail's last message or event says that the log itself has ended, and not only the connection. */
+/** Whether a live reader's last message or event says that the log itself has ended, and not only the connection. */
 function isLogEnd(kind: string): kind is "closed" | "deleted" {
   return kind === "closed" || kind === "deleted";
 }
 
-/** How much the server may send before the reader has taken it, in bytes. */
+/** How much the server may send before the caller has taken it, in bytes. */
 const windowBytes = 524_288;
 
 interface Message {
   readonly kind: string;
-  /** The first credit, in a `tailing` message. */
+  /** The first credit, in a `following` message. */
   readonly credit?: number;
   readonly records?: readonly WireRecord[];
   /** The credit that a `records` message has used. */
   readonly bytes?: number;
 }
 
-/** Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the reader takes pages. */
+/** Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the caller takes pages. */
 async function* followSocket(
   connection: Connection,
   path: string,
@@ -226,11 +226,11 @@ async function* followSocket(
     for (let message = await socket.next(); message !== null; message = await socket.next()) {
       const { kind, credit, records = [], bytes = 0 } = message;
       if (isLogEnd(kind)) yield kind;
-      if (kind !== "tailing" && kind !== "records") return;
+      if (kind !== "following" && kind !== "records") return;
       yield records;
       due += credit === undefined ? bytes : windowBytes - credit;
       if (due < windowBytes / 4) continue;
-      socket.send(`{"kind":"credit","tail":0,"bytes":${due}}`);
+      socket.send(`{"kind":"credit","reader":0,"bytes":${due}}`);
       due = 0;
     }
   } catch {
@@ -271,7 +271,7 @@ const beatMs = 10_000;
 /** The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy holds it back. */
 const silenceMs = 25_000;
 
-/** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the reader's pace. */
+/** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
 async function* followEvents(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
   const lost = new AbortController();
   const lose = (): void => lost.abort();

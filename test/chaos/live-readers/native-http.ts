@@ -1,11 +1,11 @@
-import { type SentEvent, sentEvents } from "../../../scripts/tails/events.ts";
-import type { FollowerPlan } from "../world/plan.ts";
+import { type SentEvent, sentEvents } from "../../../scripts/live-readers/events.ts";
+import type { LiveReaderPlan } from "../world/plan.ts";
 import type { Connect, Observer } from "./form.ts";
 import { locationHeaders, type NativeRecord, recordsUrl, seenOf } from "./native-queries.ts";
 import { textsOf } from "./texts-of.ts";
 
 /** Follows by server-sent events, and continues after the last id, like an `EventSource`. */
-export function followEvents(plan: FollowerPlan, observer: Observer): Connect {
+export function followEvents(plan: LiveReaderPlan, observer: Observer): Connect {
   let lastId: string | null = null;
   observer.begins(0);
   const take = ({ id, name, data }: SentEvent): void => {
@@ -37,7 +37,7 @@ interface Page {
 const waitMs = 5_000;
 
 /** Follows page by page, and waits for the next one. A connection carries many pages. */
-export function followPages(plan: FollowerPlan, observer: Observer): Connect {
+export function followPages(plan: LiveReaderPlan, observer: Observer): Connect {
   let next = 0;
   observer.begins(0);
   return async (url, signal) => {

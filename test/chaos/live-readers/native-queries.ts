@@ -1,16 +1,16 @@
 import { locations, sentFrom } from "../../cluster/requests.ts";
-import type { FollowerPlan } from "../world/plan.ts";
+import type { LiveReaderPlan } from "../world/plan.ts";
 
-/** The URL of a follower's records, with the consistency of its beginning. */
-export function recordsUrl(plan: FollowerPlan, url: string, query: Readonly<Record<string, string>>): URL {
+/** The URL of a live reader's records, with the consistency of its beginning. */
+export function recordsUrl(plan: LiveReaderPlan, url: string, query: Readonly<Record<string, string>>): URL {
   const records = new URL(`/v1/logs/${encodeURIComponent(plan.log.name)}/records`, url);
   const consistency = plan.isLocal ? { consistency: "local" } : {};
   records.search = String(new URLSearchParams({ ...query, ...consistency }));
   return records;
 }
 
-/** The location of a follower: the nearest node serves it. */
-export const locationHeaders = ({ near }: FollowerPlan): Record<string, string> =>
+/** The location of a reader: the nearest node serves it. */
+export const locationHeaders = ({ near }: LiveReaderPlan): Record<string, string> =>
   sentFrom(near === null ? undefined : locations[near - 1]);
 
 /** A record, as in all native forms. */

@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Random } from "../../simulation/world/random.ts";
 import type { FinalLogs, Follow, Seen } from "../history.ts";
-import type { FollowerForm, FollowerPlan } from "../world/plan.ts";
+import type { LiveReaderForm, LiveReaderPlan } from "../world/plan.ts";
 import { PATIENCE_MS, type Scene } from "../world/scene.ts";
 import { until } from "../world/until.ts";
 import type { Connect, Observer } from "./form.ts";
@@ -11,7 +11,7 @@ import { followStreamEvents, followStreamPolls } from "./streams.ts";
 
 const retryMs = 20;
 
-const forms: Readonly<Record<FollowerForm, (plan: FollowerPlan, observer: Observer) => Connect>> = {
+const forms: Readonly<Record<LiveReaderForm, (plan: LiveReaderPlan, observer: Observer) => Connect>> = {
   socket: followSockets,
   session: followSockets,
   events: followEvents,
@@ -21,21 +21,21 @@ const forms: Readonly<Record<FollowerForm, (plan: FollowerPlan, observer: Observ
 };
 
 /** Follows a log through all losses of its connections, and leaves some of them by itself. */
-export class Follower implements Observer {
+export class LiveReader implements Observer {
   readonly follow: Follow;
   readonly #scene: Scene;
-  readonly #plan: FollowerPlan;
+  readonly #plan: LiveReaderPlan;
   readonly #random: Random;
   /** Records until the connection is left. */
   #leavesAfter = Number.POSITIVE_INFINITY;
   #connection = new AbortController();
 
-  constructor(scene: Scene, plan: FollowerPlan) {
+  constructor(scene: Scene, plan: LiveReaderPlan) {
     this.#scene = scene;
     this.#plan = plan;
     this.#random = scene.randomOf(plan.name);
     this.follow = {
-      follower: plan.name,
+      reader: plan.name,
       log: plan.log.name,
       from: null,
       seen: [],

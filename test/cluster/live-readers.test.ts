@@ -1,8 +1,8 @@
 import { setTimeout } from "node:timers/promises";
 import { Agent } from "undici";
 import { describe, expect, test, vi } from "vitest";
-import { type FollowOptions, followEvents } from "../../scripts/tails/follow-events.ts";
-import { followSocket } from "../../scripts/tails/follow-socket.ts";
+import { type FollowOptions, followEvents } from "../../scripts/live-readers/follow-events.ts";
+import { followSocket } from "../../scripts/live-readers/follow-socket.ts";
 import { Timberline } from "../../src/client/index.ts";
 import { crashLeader } from "../../src/tools/local/requests.ts";
 import { startTimberline } from "../../src/tools/testing.ts";
@@ -22,7 +22,7 @@ const write = (log: string, seq: number) =>
 const crash = (id: number) => fetch(new URL(`/v1/local/nodes/${id}/abort`, cluster.url), { method: "POST" });
 
 /** Follows a log through whatever happens to its connections. */
-class Follower {
+class Reader {
   readonly texts: string[] = [];
   readonly #stop = new AbortController();
   readonly #follow: (options: FollowOptions) => Promise<void>;
@@ -58,34 +58,34 @@ describe("a reader that follows a log", () => {
   test("sees every record once and in order, whichever nodes crash", async () => {
     await createLog(cluster.url, "followed");
     const agent = new Agent({ bodyTimeout: 0 });
-    const followers = [followSocket, (options: FollowOptions) => followEvents(options, agent)].flatMap(
-      (follow) => Array.from({ length: 4 }, () => new Follower("followed", follow)),
+    const readers = [followSocket, (options: FollowOptions) => followEvents(options, agent)].flatMap(
+      (follow) => Array.from({ length: 4 }, () => new Reader("followed", follow)),
     );
     const count = 120;
     for (let seq = 0; seq < count; seq += 1) {
       if (seq % 20 === 10) await crash(1 + ((seq / 10) % 3));
       await write("followed", seq);
     }
-    for (const follower of followers) expect(await follower.ended(count)).toEqual(upTo(count));
+    for (const reader of readers) expect(await reader.ended(count)).toEqual(upTo(count));
   });
 
   test("gets no more than its credit, and the rest in pages when it gives more", async () => {
     await createLog(cluster.url, "slow");
-    const tail = new Socket(cluster.url, "/v1/logs/slow/records");
-    const { credit } = await tail.until("tailing");
+    const reader = new Socket(cluster.url, "/v1/logs/slow/records");
+    const { credit } = await reader.until("following");
     const [large, count] = ["x".repeat(10_000), 20];
     for (let seq = 0; seq < count; seq += 1) await appendText(cluster.url, "slow", large, { id: "w", seq });
     const quick = new Socket(cluster.url, `/v1/logs/slow/records?from=${count - 1}`);
     await quick.untilTexts(0, 1);
-    const taken = tail.of("records").reduce((sum, { bytes }) => sum + bytes, 0);
+    const taken = reader.of("records").reduce((sum, { bytes }) => sum + bytes, 0);
     expect(taken).toBeLessThan(credit + large.length + 100);
-    expect(tail.texts(0).length).toBeLessThan(count);
-    for (let granted = 0; tail.texts(0).length < count; granted += 1) {
-      tail.say({ kind: "credit", tail: 0, bytes: 20_000 });
-      await tail.untilTexts(0, Math.min(count, 7 + granted));
+    expect(reader.texts(0).length).toBeLessThan(count);
+    for (let granted = 0; reader.texts(0).length < count; granted += 1) {
+      reader.say({ kind: "credit", reader: 0, bytes: 20_000 });
+      await reader.untilTexts(0, Math.min(count, 7 + granted));
     }
-    expect(tail.of("records").at(-1)).toMatchObject({ next: count, log_tail: count });
-    for (const socket of [tail, quick]) socket.close();
+    expect(reader.of("records").at(-1)).toMatchObject({ next: count, log_tail: count });
+    for (const socket of [reader, quick]) socket.close();
   });
 
   test("tells JSON as the text that came in by a session, over sockets and event streams", async () => {
@@ -97,7 +97,7 @@ describe("a reader that follows a log", () => {
     const json = '{"total": 12345678901234567890.10,"b":1,"a":1e999,"b":"\\u00e9"}';
     const session = new Socket(cluster.url, "/v1/sessions");
     await session.until("welcome");
-    session.say({ kind: "tail", tail: 1, log: "verbatim", from: "earliest" });
+    session.say({ kind: "follow", reader: 1, log: "verbatim", from: "earliest" });
     session.sayText(`{"kind":"append","id":1,"log":"verbatim","records":[{"json":${json}}],"close":true}`);
     await session.until("appended");
     await session.until("closed");
@@ -121,15 +121,15 @@ describe("a reader that follows a log", () => {
     const events = fetch(new URL("/v1/logs/closing/records", cluster.url), {
       headers: { Accept: "text/event-stream" },
     }).then((response) => response.text());
-    for (const tail of [closing, deleted]) {
-      await tail?.untilTexts(0, 1);
+    for (const reader of [closing, deleted]) {
+      await reader?.untilTexts(0, 1);
       // The local runtime lets a connection that has said nothing linger on after it was closed.
-      tail?.say({ kind: "credit", tail: 0, bytes: 1 });
+      reader?.say({ kind: "credit", reader: 0, bytes: 1 });
     }
     await send(cluster.url, "POST", "/v1/logs/closing/close");
     await fetch(new URL("/v1/logs/deleted", cluster.url), { method: "DELETE" });
     expect(await closing?.untilClosed()).toEqual({ code: 1000, reason: "closed" });
-    expect(closing?.said.at(-1)).toEqual({ kind: "closed", tail: 0, next: 1 });
+    expect(closing?.said.at(-1)).toEqual({ kind: "closed", reader: 0, next: 1 });
     expect(await deleted?.untilClosed()).toEqual({ code: 4002, reason: "deleted" });
     expect(await events).toMatch(
       /^id: 1\nevent: record\n.*\n\n(event: caught-up\n.*\n\n)?id: 1\nevent: closed\ndata: \{"next":1\}\n\n$/m,
@@ -162,8 +162,8 @@ describe("a session", () => {
     await session.until("welcome");
     const logs = ["one", "two", "three"];
     for (const log of logs) await createLog(cluster.url, log);
-    for (const [tail, log] of logs.entries()) session.say({ kind: "tail", tail, log });
-    await session.until("tailing", 3);
+    for (const [reader, log] of logs.entries()) session.say({ kind: "follow", reader, log });
+    await session.until("following", 3);
     for (let id = 0; id < 30; id += 1)
       session.say({
         kind: "append",
@@ -173,7 +173,7 @@ describe("a session", () => {
       });
     await session.until("appended", 30);
     expect(session.of("appended").map(({ id }) => id)).toEqual(Array.from({ length: 30 }, (_, id) => id));
-    for (const tail of logs.keys()) expect(await session.untilTexts(tail, 10)).toEqual(upTo(10));
+    for (const reader of logs.keys()) expect(await session.untilTexts(reader, 10)).toEqual(upTo(10));
     session.close();
   });
 
@@ -199,13 +199,13 @@ test("with two shards, a session serves the logs of one, forks too, and the clie
   await client.log("source").fork("copy");
   const second = await sessionFor("copy");
   const outcomes = async (session: Socket): Promise<readonly string[]> => {
-    for (const [tail, log] of ["orders", "source", "copy"].entries())
-      session.say({ kind: "tail", tail, log });
+    for (const [reader, log] of ["orders", "source", "copy"].entries())
+      session.say({ kind: "follow", reader, log });
     await vi.waitFor(() => expect(session.said).toHaveLength(4), patience);
     return session.said.slice(1).map(({ kind, problem }) => problem?.type ?? kind);
   };
-  expect(await outcomes(first)).toEqual(["tailing", "/problems/moved", "/problems/moved"]);
-  expect(await outcomes(second)).toEqual(["/problems/moved", "tailing", "tailing"]);
+  expect(await outcomes(first)).toEqual(["following", "/problems/moved", "/problems/moved"]);
+  expect(await outcomes(second)).toEqual(["/problems/moved", "following", "following"]);
   const producer = { id: "writer", epoch: 0, seq: 0 };
   second.say({ kind: "append", id: 1, log: "copy", producer, records: [{ data: "record 0" }] });
   expect(await second.untilTexts(2, 1)).toEqual(upTo(1));
@@ -215,7 +215,7 @@ test("with two shards, a session serves the logs of one, forks too, and the clie
   const following = (["websocket", "events", "poll"] as const).map(async (via, at) => {
     for await (const { data } of copy.tail({ from: 0, via })) seen[at]?.push(data);
   });
-  // Each tail has had its first page, so the next record comes over its connection.
+  // Each live reader has had its first page, so the next record comes over its connection.
   await vi.waitFor(() => expect(seen.flat()).toHaveLength(3), patience);
   await using writer = copy.producer();
   await Promise.all([writer.append({ data: "record 1" }, { close: true }), ...following]);

@@ -1,0 +1,201 @@
+import { softInvariant } from "../../core/soft-invariant.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
+import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
+import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
+import type { PermitPool } from "../../protocol/transport/rate-limiter.ts";
+import type { Page } from "../../protocol/transport/requests.ts";
+import type { FanOut } from "../reading/fan-out.ts";
+import type { LiveReader } from "../reading/replica.ts";
+
+/**
+ * The live readers of one session, by their client's numbers. They share a connection, so a reader beyond its credit can block them all.
+ */
+export class SessionReaders {
+  readonly #fanOut: FanOut;
+  readonly #permits: PermitPool;
+  readonly #home: ReaderHome;
+  /** The running readers. The one that has waited longest comes first. */
+  readonly #readers = new Map<number, SessionReader>();
+  /** The readers that have not begun yet, and the credit that each has by now, bytes. */
+  readonly #reserved = new Map<number, number>();
+
+  /** `permits` bounds all readers at the node. */
+  constructor(fanOut: FanOut, permits: PermitPool, home: ReaderHome) {
+    this.#permits = permits;
+    this.#fanOut = fanOut;
+    this.#home = home;
+  }
+
+  saved(): readonly SavedReader[] {
+    return Array.from(this.#readers.values(), ({ id, position }) => ({ id, ...position }));
+  }
+
+  /** What may be sent for all readers together, bytes. */
+  get credit(): number {
+    let sum = 0;
+    for (const { position } of this.#readers.values()) sum += position.credit;
+    return sum;
+  }
+
+  /** The readers that sent more than their credit. */
+  get overdrawn(): readonly SessionReader[] {
+    return [...this.#readers.values()].filter(({ position }) => position.credit < 0);
+  }
+
+  /** Puts a reader that was served behind the others. */
+  served(reader: SessionReader): void {
+    this.#readers.delete(reader.id);
+    this.#readers.set(reader.id, reader);
+  }
+
+  /** Whether the session may have `bytes` more credit, counting the readers that have not begun yet. */
+  #mayHave(bytes: number): boolean {
+    const reserved = [...this.#reserved.values()].reduce((sum, credit) => sum + credit, 0);
+    return this.credit + reserved + bytes <= sessionLimits.credit;
+  }
+
+  /**
+   * Until a reader begins, reserves its number and counts it towards the node's limit of readers. Runs `open`. Throws the problems
+   * `follow-refused` and `too-many-requests`.
+   */
+  async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
+    const refused = (detail: string) => new Problem("follow-refused", detail);
+    if (this.#readers.has(id) || this.#reserved.has(id)) throw refused(`The session has a reader ${id}.`);
+    if (this.#readers.size + this.#reserved.size >= sessionLimits.readers)
+      throw refused(`A session has at most ${sessionLimits.readers} live readers.`);
+    if (!this.#mayHave(credit))
+      throw refused(`The live readers of a session have at most ${sessionLimits.credit} bytes of credit.`);
+    if (!this.#permits.hasRoom(this.#home.tenant, 1))
+      throw new Problem("too-many-requests", "The node accepts no more live readers of this tenant now.");
+    this.#reserved.set(id, credit);
+    this.#permits.take(this.#home.tenant, 1);
+    try {
+      return await open();
+    } catch (error) {
+      this.#release(id);
+      throw error;
+    }
+  }
+
+  /** Ends a reservation, if the reader has one. */
+  #release(id: number): void {
+    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#home.tenant, 1);
+  }
+
+  /** Begins a reader, and returns its position. A reserved reader also has the credit that came meanwhile. */
+  begin(id: number, found: ReaderPosition): ReaderPosition {
+    const position = { ...found, credit: this.#reserved.get(id) ?? found.credit };
+    this.#release(id);
+    const reader = new SessionReader(id, position, this.#home, this);
+    this.#change(() => {
+      this.#readers.set(id, reader);
+      this.#permits.take(this.#home.tenant, 1);
+      this.#fanOut.join(reader);
+    });
+    return position;
+  }
+
+  /** Ends a reader. Does nothing if it has ended. */
+  end(id: number): void {
+    const reader = this.#readers.get(id);
+    if (reader === undefined) return;
+    this.#change(() => {
+      this.#readers.delete(id);
+      this.#permits.giveBack(this.#home.tenant, 1);
+      this.#fanOut.leave(reader);
+    });
+  }
+
+  endAll(): void {
+    for (const id of [...this.#reserved.keys()]) this.#release(id);
+    for (const id of [...this.#readers.keys()]) this.end(id);
+  }
+
+  /** Gives credit to a reader. Does nothing if it has just ended. False: the session would have too much credit. */
+  grant(id: number, bytes: number): boolean {
+    const reader = this.#readers.get(id);
+    const before = reader?.position.credit ?? this.#reserved.get(id);
+    if (before === undefined) return true;
+    if (!this.#mayHave(bytes)) return false;
+    if (reader === undefined) this.#reserved.set(id, before + bytes);
+    else this.#change(() => this.#fanOut.grant(reader, bytes));
+    return true;
+  }
+
+  /** Makes all readers due. The reader that has waited longest is served first. */
+  resume(): void {
+    for (const reader of this.#readers.values()) this.#fanOut.join(reader);
+  }
+
+  /** Runs a change to the total credit of the readers. If the total was used up and is now positive, all readers become due. */
+  #change(run: () => void): void {
+    const wereHeldUp = this.credit <= 0;
+    run();
+    if (wereHeldUp && this.credit > 0) this.resume();
+  }
+}
+
+/** What a reader needs from its session. */
+export interface ReaderHome {
+  readonly tenant: string;
+  readonly format: ReaderFormat;
+  deliver(message: string | Uint8Array): void;
+  /** Whether the tenant has room for more records. If not, the readers of the session become due again when there is room. */
+  askForRoom(): boolean;
+  save(): void;
+  ended(reader: SessionReader, why: ReaderEnd): void;
+}
+
+/** One live reader of a session. */
+export class SessionReader implements LiveReader {
+  /** The client's number for the reader. */
+  readonly id: number;
+  position: ReaderPosition;
+  readonly #home: ReaderHome;
+  readonly #siblings: SessionReaders;
+
+  constructor(id: number, position: ReaderPosition, home: ReaderHome, siblings: SessionReaders) {
+    this.id = id;
+    this.position = position;
+    this.#home = home;
+    this.#siblings = siblings;
+  }
+
+  get tenant(): string {
+    return this.#home.tenant;
+  }
+
+  get credit(): number {
+    const credit = Math.min(this.position.credit, this.#siblings.credit);
+    return credit > 0 && !this.#home.askForRoom() ? 0 : credit;
+  }
+
+  /** A reader that waits for room is dropped like a reader without credit, so its client can continue at another node. */
+  get heldUpBy(): readonly SessionReader[] {
+    return this.position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
+  }
+
+  move(position: ReaderPosition): void {
+    // The snapshot that the reader found at first may have been deleted since.
+    const mayGoBack = this.position.awaitsSnapshot === true;
+    softInvariant(position.next >= this.position.next || mayGoBack, "a reader went back");
+    this.position = position;
+    this.#home.save();
+  }
+
+  send(page: Page): number {
+    const { message, bytes } = this.#home.format.records(this.id, page);
+    this.#siblings.served(this);
+    this.#home.deliver(message);
+    const caughtUp = caughtUpAfter(this.#home.format, page, this.position.catchUpTo);
+    if (caughtUp !== undefined) this.#home.deliver(caughtUp);
+    return bytes;
+  }
+
+  end(why: ReaderEnd): void {
+    const message = this.#home.format.end(this.id, why, this.position);
+    if (message !== null) this.#home.deliver(message);
+    this.#home.ended(this, why);
+  }
+}
