@@ -86,10 +86,10 @@ export class FailureDetector {
   }
 
   /**
-   * Watches the leader while a forwarded request waits for it. Calls `giveUp` if the request is overdue and a newer term has begun.
+   * Watches the leader while a forwarded request waits for it. Calls `abandon` if the request is overdue and a newer term has begun.
    * Returns a function that ends the watch.
    */
-  watch(giveUp: () => void): () => void {
+  watch(abandon: () => void): () => void {
     const { host, raft, now, enter } = this.#parts;
     const { currentTerm: term } = raft.state;
     const silenceMs = this.#pingMs * silenceShare;
@@ -102,7 +102,7 @@ export class FailureDetector {
       // Heartbeats don't show that the leader can be reached, so it gets one ping in any case.
       if (currentTerm === term && (looks === 2 || now() - leaderHeardAt >= silenceMs))
         enter(() => this.ping());
-      else if (currentTerm !== term && now() >= overdueAt) giveUp();
+      else if (currentTerm !== term && now() >= overdueAt) abandon();
     };
     let cancel = host.after(silenceMs, look);
     return () => cancel();

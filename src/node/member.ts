@@ -225,7 +225,7 @@ export class Member {
     this.#enter(() => this.raft.unreachable(peer));
   }
 
-  /** Serves a request. Returns a function that gives the request up, for when its caller is gone. */
+  /** Serves a request. Returns a function that cancels the request, for when its caller is gone. */
   request(
     asked: MemberRequest,
     timeoutMs: number,

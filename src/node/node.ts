@@ -154,7 +154,7 @@ export class Node {
 
   /**
    * Serves a request, and calls `answer` exactly once. `mayHandOn`: the request may go to the leader, if this node does not lead.
-   * Returns a function that gives the request up, for when its caller is gone.
+   * Returns a function that cancels the request, for when its caller is gone.
    */
   request(
     request: Request,
@@ -237,7 +237,7 @@ export class Node {
   status(): Status | null {
     const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
-    return status && this.#bootstrapping?.state === "given-up" ? { ...status, isRemoved: true } : status;
+    return status && this.#bootstrapping?.state === "abandoned" ? { ...status, isRemoved: true } : status;
   }
 }
 

@@ -120,7 +120,7 @@ async function findingsInShards(scene: Scene): Promise<readonly string[]> {
   return [...findings.values()].flat();
 }
 
-/** In the end, each node of a new shard is initialized or has given up. Any other would keep its alarm, and be billed, for ever. */
+/** In the end, each node of a new shard is initialized or is abandoned. Any other would keep its alarm, and be billed, for ever. */
 async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string[]> {
   await until(() => readPullers(directory).length === 0, PATIENCE_MS, 500);
   return readPullers(directory).map((node) => `the node ${node} still pulls`);

@@ -15,7 +15,7 @@ async function ask(token: string): Promise<number> {
   return response.status;
 }
 
-test("many requests at once wait for one fetch of the provider's keys, though the first is given up", async () => {
+test("many requests at once wait for one fetch of the provider's keys, though the first is abandoned", async () => {
   const signers = await Promise.all(["RS256", "ES256", "EdDSA"].map((alg) => Signer.make(alg, alg)));
   provider.signers = signers;
   const tokens = await Promise.all(signers.map((signer) => signer.token({ aud: "log" })));

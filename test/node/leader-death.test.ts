@@ -97,7 +97,7 @@ describe("of the seven moments at which a leader can die, when it dies", () => {
     expectOneRecord(2);
   });
 
-  it("(7) by being cut off while the others elect another, its entry is given up, and never called a success", () => {
+  it("(7) by being cut off while the others elect another, its entry is abandoned, and never called a success", () => {
     const answers = trio.ask(1, once);
     const isAmongOthers = ({ from, to }: { from: number; to: number }): boolean => from !== 1 && to !== 1;
     trio.run(isAmongOthers);

@@ -98,7 +98,7 @@ export class Leader {
     return answersOf(this.node, request, timeoutMs);
   }
 
-  /** As `ask`, but returns what gives the request up. */
+  /** As `ask`, but returns what cancels the request. */
   request(request: Request): () => void {
     return this.node.request(request, 100_000, true, () => {});
   }

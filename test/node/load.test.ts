@@ -163,7 +163,7 @@ describe("a node refuses, with a reason of its own,", () => {
     for (const round of [1, 2]) leader.acknowledge(round);
     expect(served).toMatchObject([[{ kind: "result" }], [{ kind: "outcome" }]]);
     // Their clients hang up.
-    for (const giveUp of polls) giveUp();
+    for (const cancel of polls) cancel();
     expect(load(leader)).toEqual(nothing);
   });
 

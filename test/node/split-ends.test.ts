@@ -20,7 +20,7 @@ function cutOff(fleet: Fleet, ...nodes: readonly string[]): void {
   fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
 }
 
-test("the new nodes of a cancelled split give up for good", () => {
+test("the new nodes of a cancelled split are abandoned for good", () => {
   const fleet = filled();
   cutOff(fleet, "main~8/3");
   fleet.ask("main/1", { kind: "split" });

@@ -38,7 +38,7 @@ describe("a new node", () => {
     splitWithout(fleet, ["main~8/3"]);
     expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.wipe("main~8/2");
-    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "given-up" });
+    expect(fleet.ask("main~8/2", calls.get(2) as Request)).toMatchObject({ state: "abandoned" });
     fleet.pass(1_000);
     expect(isInitialized(fleet, "main~8/2")).toBe(false);
   });
@@ -95,7 +95,7 @@ test.each([
   expect(fleet.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
 });
 
-test("a follower whose plan is hidden by a wrong column makes no new node give up", () => {
+test("a follower whose plan is hidden by a wrong column causes no new node to be abandoned", () => {
   const fleet = filled();
   splitWithout(fleet, newNodes);
   fleet.pass(100);

@@ -101,7 +101,7 @@ function openReader(via: "poll" | "events" | "websocket"): Kind {
   };
 }
 
-/** The kinds whose connection is open before the fault. The package's client decides when it gives up a connection. */
+/** The kinds whose connection is open before the fault. The package's client decides when it abandons a connection. */
 export const openKinds: Readonly<Record<string, Kind>> = {
   "open-poll": openReader("poll"),
   "open-events": openReader("events"),

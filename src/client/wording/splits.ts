@@ -34,7 +34,7 @@ export function stuckText(split: ShardSplit): string | null {
   const { into, step, stepMs, waitsFor } = split;
   if (stepMs <= stepMsMax[step]) return null;
   const todo = {
-    copying: "If it does not end, give it up: `timberline shards cancel`.",
+    copying: "If it does not end, cancel it: `timberline shards cancel`.",
     bootstrapping: `Until it ends, the old shard frees no storage. If a node does not come back: \`timberline members replace ${waitsFor[0]?.id ?? "NODE"} --shard ${into}\`.`,
     clearing: "Look for errors in the Worker's log, in Cloudflare's dashboard.",
   }[step];

@@ -117,7 +117,7 @@ export interface CatchUp {
 /** A leader is handing over (thesis §3.10). It takes no proposals meanwhile, so that the target can catch up. */
 export interface Transfer {
   readonly to: NodeId;
-  /** When the leader gives up the transfer and continues to lead, ms. */
+  /** When the leader aborts the transfer and continues to lead, ms. */
   readonly deadline: number;
   /** The target holds the whole log, and was told to campaign. */
   isTold: boolean;

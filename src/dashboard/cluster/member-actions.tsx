@@ -27,7 +27,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
   };
   const replace = {
     name: "Replace",
-    says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is given up for good. The cluster serves meanwhile.`,
+    says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is removed for good. The cluster serves meanwhile.`,
     fields: <RegionField others={others} proposed={region} />,
     isDisabled: isChanging,
     run: (fields: Fields) => change({ add: [{ region: fields.region as Region }], remove: [id] }),

@@ -73,7 +73,7 @@ export class Bucket implements ObjectStore {
     const settle = (result: T | null): void => {
       if (isOver) return;
       isOver = true;
-      giveUp();
+      cancelTimer();
       guard(() => done(result));
     };
     const fail = (reason: unknown): void => {
@@ -83,7 +83,7 @@ export class Bucket implements ObjectStore {
       console.error("a call to the archive failed:", reason);
       settle(null);
     };
-    const giveUp = after(ms, () => fail(`no answer within ${ms} ms`));
+    const cancelTimer = after(ms, () => fail(`no answer within ${ms} ms`));
     until(call).then(settle, fail);
   }
 }

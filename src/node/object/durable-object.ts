@@ -260,9 +260,9 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
     const arrivedAt = Date.now();
     const answer = await new Promise<Answer>((resolve) => {
-      const giveUp = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
+      const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
       // Only a read can wait for long.
-      if (request.kind === "query") signal.addEventListener("abort", () => this.#run(giveUp));
+      if (request.kind === "query") signal.addEventListener("abort", () => this.#run(cancel));
     });
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
     const line = servedLine(request, answer, service);

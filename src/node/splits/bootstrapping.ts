@@ -18,10 +18,10 @@ import type { Boot, Write } from "../storage/contract.ts";
 const lookEveryTimeouts = 10;
 /** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
 const retryPause = 1 / 10;
-/** How many indexes a node that has given up removes in one step. */
+/** How many indexes an abandoned node removes in one step. */
 const removedMax = 2_000;
 
-/** A call that waits until the node has the rows up to `index`, or is initialized, or has given up. */
+/** A call that waits until the node has the rows up to `index`, or is initialized, or is abandoned. */
 interface Wait {
   readonly index: number;
   readonly end: () => void;
@@ -49,7 +49,7 @@ export class Bootstrapping {
   #isPulling = false;
   /** The node has all rows that it needs up to this index. */
   upTo: Index;
-  /** `given-up` is a durable promise never to be initialized. */
+  /** `abandoned` is a durable promise never to be initialized. */
   state: Exclude<BootstrapAnswer["state"], "absent">;
 
   /** `onInitialized` is called once the node's storage is that of a started node. */
@@ -62,7 +62,7 @@ export class Bootstrapping {
     this.#load = new Load(options);
     this.#sources = origin.members;
     this.upTo = boot.snapshot.index;
-    this.state = boot.hardState.isRemoved ? "given-up" : "pulling";
+    this.state = boot.hardState.isRemoved ? "abandoned" : "pulling";
   }
 
   /** Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
@@ -106,7 +106,7 @@ export class Bootstrapping {
   alarm(): void {
     // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
     this.#addSources(this.#origin.members);
-    if (this.state === "given-up" && this.upTo > 0) this.#removeRows(null);
+    if (this.state === "abandoned" && this.upTo > 0) this.#removeRows(null);
     else this.#pull();
   }
 
@@ -153,7 +153,7 @@ export class Bootstrapping {
     // A late call has set up this node after its cluster was erased. No split can rely on a node without rows.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || page?.isOver) {
-      this.#giveUp();
+      this.#abandon();
       return false;
     }
     if (page === null || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
@@ -189,10 +189,10 @@ export class Bootstrapping {
     this.#onInitialized();
   }
 
-  #giveUp(): void {
+  #abandon(): void {
     if (this.state !== "pulling") return;
     const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
-    this.state = "given-up";
+    this.state = "abandoned";
     this.#removeRows(hardState);
     this.#endWaits();
   }

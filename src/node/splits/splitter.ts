@@ -98,7 +98,7 @@ export class Splitter {
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
-    // The nodes of a cancelled split have given up for good, so the next attempt takes the next slot, and with it another name.
+    // The nodes of a cancelled split are abandoned for good, so the next attempt takes the next slot, and with it another name.
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-shards";

@@ -103,7 +103,7 @@ export function finished(subscription: Subscription, ref: WakeRef): Subscription
 
 /**
  * The wake was not delivered. It stays in flight, and its lease lasts until some time after the next attempt. After too many
- * failures the wake is given up.
+ * failures the wake is abandoned.
  */
 export function failed(subscription: Subscription, ref: WakeRef, now: number, random: number): Subscription {
   const wake = wakeNamed(subscription, ref);

@@ -319,8 +319,8 @@ export type SplitRefusal =
 /** How far a node of a new shard is. */
 export interface BootstrapAnswer {
   readonly kind: "bootstrap";
-  /** `given-up`: it will never be initialized, because its split is over. `absent`: it has lost its storage. */
-  readonly state: "pulling" | "initialized" | "given-up" | "absent";
+  /** `abandoned`: it will never be initialized, because its split is over. `absent`: it has lost its storage. */
+  readonly state: "pulling" | "initialized" | "abandoned" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;
   /** Once it is initialized: the members of its committed configuration. */

@@ -74,11 +74,11 @@ export async function inTime<T>(
   after: After = byTimer,
 ): Promise<T> {
   const controller = new AbortController();
-  const giveUp = after(timeoutMs, () => controller.abort());
+  const cancelTimer = after(timeoutMs, () => controller.abort());
   try {
     return await use(controller.signal);
   } finally {
-    giveUp();
+    cancelTimer();
   }
 }
 

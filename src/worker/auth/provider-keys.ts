@@ -88,7 +88,7 @@ export class ProviderKeys {
     this.#last = attempt;
     try {
       const keys = createLocalJWKSet(await this.#fetched());
-      // An attempt that was given up may end after a later one.
+      // An attempt that was abandoned may end after a later one.
       if (this.#last !== attempt) return;
       this.#keys = keys;
       this.#fetchedAt = attempt.since;

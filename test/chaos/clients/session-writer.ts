@@ -121,7 +121,7 @@ export class SessionWriter {
     return !isRepeated && !hasMoved;
   }
 
-  /** Gives up batches that must not be sent twice: all without a number, and in a new epoch those of the last one. */
+  /** Abandons batches that must not be sent twice: all without a number, and in a new epoch those of the last one. */
   #keep(open: readonly Numbered[]): void {
     const isNew = this.#random.chance(this.#plan.newEpoch);
     const isKept = ({ append, seq }: Numbered) => seq !== null && !(isNew && append.attempts.length > 0);

@@ -3,7 +3,7 @@ import type { Offsets, ToldStream } from "../history.ts";
 import type { Scene } from "../world/scene.ts";
 import type { Hold, Subscription } from "./subscription.ts";
 
-/** How long an answer may take, ms: longer than the cluster takes to give up an operation. */
+/** How long an answer may take, ms: longer than the cluster takes to abandon an operation. */
 const answerMs = 35_000;
 
 /** The offsets of a wake when all of it is processed. */

@@ -15,7 +15,7 @@ export function readReplicas(directory: string, shard = "0"): readonly Replica[]
   });
 }
 
-/** The nodes of new shards that are not initialized, and have not given up either. */
+/** The nodes of new shards that are not initialized, and not abandoned either. */
 export function readPullers(directory: string): readonly string[] {
   const isPulling = "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND is_removed = 0";
   return useDatabases(directory, null, (database, node, shard) =>

@@ -45,7 +45,7 @@ export class Scene {
   /** Impossible answers that clients got, and rules of the platform that were broken. */
   readonly faults: string[] = [];
   readonly subscriptions: SubscriptionHistory[] = [];
-  /** Batches that were answered or given up. */
+  /** Batches that were answered or abandoned. */
   settled = 0;
   /** Whether writers pause. */
   isLull = false;
@@ -81,7 +81,7 @@ export class Scene {
     return this.#over.signal;
   }
 
-  /** Gives up a request without an answer after `ms`, by default longer than the cluster takes to give it up. */
+  /** Abandons a request without an answer after `ms`, by default longer than the cluster takes to do so. */
   patience(ms = 20_000): AbortSignal {
     return AbortSignal.any([AbortSignal.timeout(ms), this.over]);
   }

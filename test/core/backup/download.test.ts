@@ -176,7 +176,7 @@ test("a cluster that can't answer now is asked again, also at the beginning", as
   expect(await download(cluster, await open())).toMatchObject([{ end }]);
 });
 
-test("a backup that is given up says why it does not go on", async () => {
+test("a backup that is abandoned says why it does not go on", async () => {
   vi.spyOn(Math, "random").mockReturnValue(0);
   const cluster = clusterOf(Array.from({ length: 10 }, unreadable), []);
   await expect(download(cluster, await open())).rejects.toThrow("unreadable: All copies are damaged.");

@@ -63,7 +63,7 @@ describe("leadership goes to a follower that is asked for", () => {
 });
 
 describe("a transfer under way", () => {
-  test("refuses proposals, so that the target can catch up, until it is given up", () => {
+  test("refuses proposals, so that the target can catch up, until it is abandoned", () => {
     const { cluster, leader } = led();
     cluster.cut(1, 3);
     leader.propose("a");

@@ -254,7 +254,7 @@ describe("the appends to one log", () => {
     ]);
   });
 
-  test("are given up where no leader is found in time", async () => {
+  test("are abandoned where no leader is found in time", async () => {
     append(1);
     await node.fail(undone);
     await node.pass(10_000);

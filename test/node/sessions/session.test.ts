@@ -176,7 +176,7 @@ describe("an append", () => {
       expect(scene.asked).toHaveLength(5);
     });
 
-    test("is given up in the end", async () => {
+    test("is abandoned in the end", async () => {
       scene.instead = async () => unknown;
       await say(append(0));
       for (let round = 0; round < 10; round += 1) {
@@ -293,7 +293,7 @@ describe("a live reader", () => {
     expect(wire.said.at(-1)).toMatchObject({ kind: "following", reader: 1 });
   });
 
-  test("that was given up gives nothing more", async () => {
+  test("that was abandoned gives nothing more", async () => {
     await say(follow(1), { kind: "unfollow", reader: 1 }, { kind: "unfollow", reader: 5 });
     scene.run(appendTo("a"));
     scene.pass();

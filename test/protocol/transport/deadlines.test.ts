@@ -35,9 +35,9 @@ test("many run in their order, whichever was set first", () => {
   expect(ran).toEqual(["20", "late", "90", "110", "250", "3000"]);
 });
 
-test("one that is given up does not run, also if another of the same moment gives it up", () => {
-  const giveUp = after(50);
-  giveUp();
+test("one that is cancelled does not run, also if another of the same moment cancels it", () => {
+  const cancelTimer = after(50);
+  cancelTimer();
   const second: (() => void)[] = [];
   deadlines.after(60, () => second[0]?.());
   second.push(after(60));
@@ -53,12 +53,12 @@ test("one that sets the next, as it runs, is followed by it", () => {
   expect(ran).toEqual(["next"]);
 });
 
-test("all have one timer, which ends soon after they are given up", () => {
+test("all have one timer, which ends soon after they are cancelled", () => {
   const each = Array.from({ length: 1_000 }, () => after(10_000));
   expect(vi.getTimerCount()).toBe(1);
   vi.advanceTimersByTime(5_000);
   expect(vi.getTimerCount()).toBe(1);
-  for (const giveUp of each) giveUp();
+  for (const cancelTimer of each) cancelTimer();
   vi.advanceTimersByTime(lingerMs);
   expect(vi.getTimerCount()).toBe(0);
 });

@@ -92,8 +92,8 @@ export class Oracle {
       `node ${id} went from ${node.term} to ${currentTerm}`);
     const leads = role === "leader" && (node.role !== "leader" || node.term !== currentTerm);
     const resumed = leads && this.terms.leader(currentTerm) === id;
-    const gaveUp = node.role === "leader" && role !== "leader" && node.term === currentTerm;
-    if (gaveUp) this.#coverage.count("reached: a leader stepped down by itself");
+    const steppedDown = node.role === "leader" && role !== "leader" && node.term === currentTerm;
+    if (steppedDown) this.#coverage.count("reached: a leader stepped down by itself");
     node.term = currentTerm;
     node.role = role;
     if (resumed) this.#resumed(node, status);

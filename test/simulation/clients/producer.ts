@@ -17,7 +17,7 @@ interface Delivery {
   isOver: boolean;
 }
 
-/** A batch is given up after this many attempts; the producer then goes on in a new epoch. */
+/** A batch is abandoned after this many attempts; the producer then goes on in a new epoch. */
 const attemptsMax = 12;
 
 /** Appends exactly once: tries each batch again, at any node and sometimes at two, until it is acknowledged. Its first batch may create the log. */
@@ -55,7 +55,7 @@ export class Producer extends Client {
   #attempt(delivery: Delivery): void {
     if (delivery.isOver) return;
     if (delivery.attempts >= attemptsMax) {
-      this.#giveUp(delivery);
+      this.#abandon(delivery);
       return;
     }
     this.#send(delivery, () => this.pause(() => this.#attempt(delivery)));
@@ -72,7 +72,7 @@ export class Producer extends Client {
     });
   }
 
-  #giveUp(delivery: Delivery): void {
+  #abandon(delivery: Delivery): void {
     delivery.isOver = true;
     if (delivery.uncertain === 0) this.ground.histories.fail(delivery.append);
     this.#epoch += 1;
@@ -95,7 +95,7 @@ export class Producer extends Client {
     const whole = appended.end === appended.start + append.records.length;
     require(same && whole, "exactly once", () =>
       `a retry of a batch at ${append.start} was put at ${appended.start}`);
-    // A batch that was given up as failed, and is acknowledged to a late attempt, is caught by R3.
+    // A batch that was abandoned as failed, and is acknowledged to a late attempt, is caught by R3.
     const wasOver = delivery.isOver;
     if (append.outcome !== "failed") this.ground.histories.acknowledge(this.#log, append, appended);
     if (wasOver) return;
@@ -109,7 +109,7 @@ export class Producer extends Client {
     // Another producer was faster, and the writers' sequence never goes back.
     if (refusal.reason === "writer-sequence-regression" && refusal.writerSeq > (command.writerSeq ?? "")) {
       delivery.uncertain -= 1;
-      if (!delivery.isOver) this.#giveUp(delivery);
+      if (!delivery.isOver) this.#abandon(delivery);
       return;
     }
     if (refusal.reason === "sequence-mismatch" && refusal.tail !== command.expectedSeq) {
@@ -118,7 +118,7 @@ export class Producer extends Client {
       const early = refusal.tail < refusal.expectedSeq;
       require(early || append.outcome !== "acknowledged", "exactly once", () =>
         "a duplicate was refused for its condition");
-      if (!delivery.isOver) this.#giveUp(delivery);
+      if (!delivery.isOver) this.#abandon(delivery);
       return;
     }
     const isOldEpoch = command.producer !== null && command.producer.epoch < this.#epoch;

@@ -113,12 +113,12 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "while a member was absent",
   },
   {
-    name: "split: a node forgets that it has given up",
+    name: "split: a node forgets that it is abandoned",
     file: "src/node/splits/bootstrapping.ts",
     original: "this.#removeRows(hardState)",
     fault: "this.#removeRows(null)",
     tests: "test/node/split-ends.test.ts",
-    named: "give up for good",
+    named: "are abandoned for good",
   },
   {
     name: "split: a tombstone takes part in consensus",

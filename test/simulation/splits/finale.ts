@@ -145,6 +145,6 @@ function scrub(machine: Machine): void {
   });
 }
 
-/** A node whose disk failed in its first call has not given up. But without rows and without an alarm it costs as little. */
-const isEmptied = ({ hasGivenUp, hasAlarm, storage }: Machine): boolean =>
-  (hasGivenUp || !hasAlarm) && storage.load()?.lastIndex === 0;
+/** A node whose disk failed in its first call is not abandoned. But without rows and without an alarm it costs as little. */
+const isEmptied = ({ isAbandoned, hasAlarm, storage }: Machine): boolean =>
+  (isAbandoned || !hasAlarm) && storage.load()?.lastIndex === 0;

@@ -104,7 +104,7 @@ export class Machine implements Host {
   }
 
   /** Whether it is a node of a new shard, and has promised never to be initialized. */
-  get hasGivenUp(): boolean {
+  get isAbandoned(): boolean {
     return this.status?.phase === "prepared" && this.status.isRemoved === true;
   }
 
@@ -119,7 +119,7 @@ export class Machine implements Host {
 
   /** Whether a member never votes again. */
   get isDead(): boolean {
-    return this.status === null || this.hasGivenUp || this.status.damage !== undefined;
+    return this.status === null || this.isAbandoned || this.status.damage !== undefined;
   }
 
   /** Makes it a node of its shard, durably. */

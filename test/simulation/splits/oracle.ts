@@ -24,7 +24,7 @@ export class Oracle {
   readonly #ledgers = new Map<string, Ledger>();
   /** The nodes that have said that they are initialized, and those that have said that they never will be. */
   readonly #initialized = new Set<string>();
-  readonly #givenUp = new Set<string>();
+  readonly #abandoned = new Set<string>();
   /** Where the log of each node ends. */
   readonly #lastIndexes = new Map<string, number>();
 
@@ -73,7 +73,7 @@ export class Oracle {
   left({ name }: Machine, answer: Answer): void {
     if (answer.kind !== "bootstrap") return;
     if (answer.state === "initialized") this.#initialized.add(name);
-    if (answer.state === "given-up") this.#givenUp.add(name);
+    if (answer.state === "abandoned") this.#abandoned.add(name);
   }
 
   stepped(machine: Machine, node: Node, before: Status | null): void {
@@ -113,8 +113,8 @@ export class Oracle {
   #initialization(machine: Machine, node: Node, ledger: Ledger): void {
     const { name, status } = machine;
     const { replica } = node;
-    require(!this.#givenUp.has(name), "initialization", () =>
-      `${name} is initialized, although it had given up`);
+    require(!this.#abandoned.has(name), "initialization", () =>
+      `${name} is initialized, although it was abandoned`);
     this.#world.coverage.count("reached: a node was initialized");
     // It may find a damaged row in the step of its initialization. Then it never serves a read.
     if (replica === null && node.status()?.damage !== undefined) return;

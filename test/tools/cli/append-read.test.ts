@@ -291,7 +291,7 @@ describe("append and read", () => {
   });
 });
 
-test("an address that does not answer is given up at once; one that did is tried again", async () => {
+test("an address that does not answer is abandoned at once; one that did is tried again", async () => {
   let requests = 0;
   const server = createServer((request, response) => {
     requests += 1;

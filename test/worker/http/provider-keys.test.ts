@@ -117,7 +117,7 @@ describe("requests at the same time", () => {
     expect(scene.fetched).toBe(1);
   });
 
-  test("do not wait for a fetch that was given up, and make another one", async () => {
+  test("do not wait for a fetch that was abandoned, and make another one", async () => {
     // As if its request had been cancelled.
     scene.hold = new Promise(() => {});
     void finds("one");

@@ -117,7 +117,7 @@ function memberOf(
   const part = configuration === null ? "voter" : partOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
   // What the leader knew of this member's log is no longer true.
-  if (status === "absent" || (status !== "unreachable" && hasGivenUp(status)))
+  if (status === "absent" || (status !== "unreachable" && isAbandoned(status)))
     return { id, region, part, state: "absent" };
   const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
@@ -129,7 +129,7 @@ function memberOf(
 }
 
 /** Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one without storage. */
-const hasGivenUp = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
+const isAbandoned = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
 /** The reports about one member: its own, and the leader's view of it. Either may be missing. */
 interface Reports {

@@ -360,7 +360,7 @@ describe("leadership", () => {
     expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3 } });
   });
 
-  test("is asked for a few times only, each time when the leader has given the last one up", async () => {
+  test("is asked for a few times only, each time when the leader has aborted the last one", async () => {
     await api.bootstrap();
     api.nodes.asked.length = 0;
     api.nodes.refusesTransfers = true;
