@@ -26,7 +26,7 @@ export interface Host {
   send(to: NodeId, messages: readonly Message[]): void;
   /** Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time. */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** As `forward`, for a node that is no peer. That node may hand the request on to its leader. */
+  /** As `forward`, for a node that is no peer. That node may forward the request to its leader. */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /** Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it may get lost. */
   updateBootstrapRecord(id: NodeId): void;

@@ -16,8 +16,8 @@ import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../pro
 
 /** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {
-  /** Whether the node handed it on. The leader then counts the result. */
-  isHandedOn: boolean;
+  /** Whether the node forwarded it. The leader then counts the result. */
+  isForwarded: boolean;
   /** Gives the answer, once. */
   readonly answer: (answer: Answer) => void;
 }
@@ -103,11 +103,11 @@ export class NodeCounters implements Counters {
   arrived(request: Request, give: (answer: Answer) => void): MeasuredRequest {
     const arrivedAt = this.#now();
     const measured: MeasuredRequest = {
-      isHandedOn: false,
+      isForwarded: false,
       answer: (answer) => {
         const ms = msSince(arrivedAt, this.#now());
         if (answer.kind === "failure") increment(this.#counts.failures, answer.reason);
-        else if (!measured.isHandedOn) this.#served(request, answer, ms);
+        else if (!measured.isForwarded) this.#served(request, answer, ms);
         give(answer);
       },
     };

@@ -229,7 +229,7 @@ export class Member {
   request(
     asked: MemberRequest,
     timeoutMs: number,
-    mayHandOn: boolean,
+    mayForward: boolean,
     give: (answer: Answer) => void,
   ): () => void {
     const request = withConsistency(asked, this.raft.state);
@@ -245,13 +245,13 @@ export class Member {
       return () => {};
     }
     const admitted = this.#load.admit(request);
-    const { serve, pending } = openRequest(this.#parts, request, timeoutMs, mayHandOn, (given) => {
+    const { serve, pending } = openRequest(this.#parts, request, timeoutMs, mayForward, (given) => {
       admitted.answered();
       measured.answer(given);
     });
     this.#enterInTurn(request, pending, (waitedMs) => {
       if (request.asker) this.#waiting.forFollower({ follower: request.asker.id, pending, give: reply });
-      measured.isHandedOn = request.kind !== "query" && this.raft.state.role.name !== "leader";
+      measured.isForwarded = request.kind !== "query" && this.raft.state.role.name !== "leader";
       admitted.served();
       const { length } = this.#parts.coalescing;
       serve(waitedMs);
@@ -261,7 +261,7 @@ export class Member {
     return () => pending.answer(pending.ifLate());
   }
 
-  /** A request waits for its tenant's turn. A query that this node does not hand on waits later, when it reads. */
+  /** A request waits for its tenant's turn. A query that this node does not forward waits later, when it reads. */
   #enterInTurn(request: Request, pending: PendingRequest, input: (waitedMs: number) => void): void {
     const { limiter } = this.#parts;
     const { tenant = "" } = request;

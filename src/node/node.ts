@@ -153,13 +153,13 @@ export class Node {
   }
 
   /**
-   * Serves a request, and calls `answer` exactly once. `mayHandOn`: the request may go to the leader, if this node does not lead.
+   * Serves a request, and calls `answer` exactly once. `mayForward`: the request may go to the leader, if this node does not lead.
    * Returns a function that cancels the request, for when its caller is gone.
    */
   request(
     request: Request,
     timeoutMs: number,
-    mayHandOn: boolean,
+    mayForward: boolean,
     give: (answer: Answer) => void,
   ): () => void {
     // A damaged node names the voters too: it may be the last source that a new node knows.
@@ -169,14 +169,14 @@ export class Node {
     else if (request.kind === "salvage-block") salvageBlock(this.#host, request, answer);
     else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
-    else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayHandOn, answer);
+    else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayForward, answer);
     else if (this.#bootstrapping === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
     else {
       const since = this.#host.now();
       this.#bootstrapping.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
         if (this.#member === null) answer(notLeader);
-        else serveIn(this.#member, request, leftMs, mayHandOn, answer);
+        else serveIn(this.#member, request, leftMs, mayForward, answer);
       });
     }
     return () => {};
@@ -259,14 +259,14 @@ function serveIn(
   member: Member,
   request: MemberRequest,
   timeoutMs: number,
-  mayHandOn: boolean,
+  mayForward: boolean,
   give: (answer: Answer) => void,
 ): () => void {
   const { splits } = member;
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
   if (!splits.hasMoved(request, splits.committedTo))
-    return member.request(request, timeoutMs, mayHandOn, answer);
+    return member.request(request, timeoutMs, mayForward, answer);
   answer({ kind: "failure", reason: "moved", leader: null });
   return () => {};
 }

@@ -21,10 +21,10 @@ import type { Call, Nodes, World } from "./world.ts";
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
-    ask: (address, request, { mayHandOn, slow, ...options }) =>
+    ask: (address, request, { mayForward, slow, ...options }) =>
       askNode(linkTo(namespace, address, slow && noticing(slow)), request, {
         ...options,
-        forwarded: !mayHandOn,
+        forwarded: !mayForward,
       }),
     async status(address) {
       const status = await nodeStatus(namespace, address);

@@ -52,7 +52,7 @@ export class NodeCalls {
   async wake(call: Call, shard: Shard, node: NodeAddress): Promise<void> {
     const timeoutMs = Math.min(wakeMs, call.deadline - this.world.now());
     if (timeoutMs > 0)
-      await this.ask(call, shard, { node, mayHandOn: false }, { kind: "read-index" }, timeoutMs);
+      await this.ask(call, shard, { node, mayForward: false }, { kind: "read-index" }, timeoutMs);
   }
 
   /**
@@ -80,7 +80,7 @@ export class NodeCalls {
         if (request.kind === "leader") ifLost = "not-leader";
         if (attempts.leftMs() <= 0 && calls.size > 0) break;
         const ms = attempts.attemptMs(true, waitMsOf(request));
-        const target = { node, mayHandOn: true };
+        const target = { node, mayForward: true };
         const isHedge = calls.size > 0 || attempts.isHedge;
         calls.start(node, async (onSlow) => ({
           node,
@@ -124,7 +124,7 @@ export class NodeCalls {
     const asked = this.ask(
       { ...call, carried: {} },
       shard,
-      { node, mayHandOn: false },
+      { node, mayForward: false },
       { kind: "leader" },
       wakeMs,
     );
@@ -212,7 +212,7 @@ export class NodeCalls {
   async ask<R extends Request>(
     call: Call,
     shard: Shard,
-    { node, mayHandOn }: Target,
+    { node, mayForward }: Target,
     request: R,
     timeoutMs: number,
     onSlow?: () => void,
@@ -224,7 +224,7 @@ export class NodeCalls {
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.isThere(call, shard, node);
     const slow = onSlow && this.silent.watch(node, { ...watched, onSlow, probe });
-    const options = { timeoutMs, mayHandOn, slow, knownIndex: this.membership.configurationIndex(shard) };
+    const options = { timeoutMs, mayForward, slow, knownIndex: this.membership.configurationIndex(shard) };
     const suspects = this.silent.suspectsIn(this.membership.present(shard)).filter((id) => id !== node.id);
     try {
       const { answer, members, shards } = await call.nodes.ask(

@@ -26,7 +26,7 @@ export class Router extends NodeCalls {
 
   /** Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or `no-leader` if it is silent. */
   async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
-    const target = { node: { shard: shard.name, id, region: "" }, mayHandOn: false };
+    const target = { node: { shard: shard.name, id, region: "" }, mayForward: false };
     const answer = await this.ask(call, shard, target, request, call.deadline - this.world.now());
     if (answer.kind !== "failure") return answer;
     throw failureProblem(answer === lost ? "not-leader" : answer.reason, shard.name, answer.limit);

@@ -9,8 +9,8 @@ import { type Shard, shardsOf, splitOff } from "./shard.ts";
 /** The node to send a command to, and how. */
 export interface Target {
   readonly node: NodeAddress;
-  /** Whether the node may hand the command on to the leader that it knows. Otherwise it answers itself, or names the leader. */
-  readonly mayHandOn: boolean;
+  /** Whether the node may forward the command to the leader that it knows. Otherwise it answers itself, or names the leader. */
+  readonly mayForward: boolean;
 }
 
 interface Hint {
@@ -18,7 +18,7 @@ interface Hint {
   readonly leader: number | null;
   /**
    * Whether a command was lost, maybe with the leader. The other nodes may still think that the lost node leads. They find out
-   * only when they hand a command on to it.
+   * only when they forward a command to it.
    */
   readonly isDoubtful: boolean;
   /** The leader's window (see `RecentRequests`), and when it was heard, ms. */
@@ -32,7 +32,7 @@ const noHint: Hint = { leader: null, isDoubtful: false };
 
 /**
  * The leaders of shards, as this isolate last heard. Only a hint. A node that answers a direct request must be the leader; a
- * node that may hand requests on can also be a follower.
+ * node that may forward requests can also be a follower.
  */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
@@ -51,10 +51,10 @@ export class LeaderHints {
   /** Where a command goes first. `order` gives the members, the preferred one first. */
   first(shard: Shard, order: () => readonly NodeAddress[]): Target {
     const leader = this.leader(shard);
-    if (leader !== null) return { node: leader, mayHandOn: false };
+    if (leader !== null) return { node: leader, mayForward: false };
     const [node] = this.#silent.last(order());
     if (node === undefined) throw new Error("a shard has no members");
-    return { node, mayHandOn: this.#of(shard).isDoubtful };
+    return { node, mayForward: this.#of(shard).isDoubtful };
   }
 
   /** The window of the last known leader, if it probably still has it. */
@@ -64,9 +64,9 @@ export class LeaderHints {
   }
 
   /** `target` carried out a command. */
-  answered(shard: Shard, { node, mayHandOn }: Target, heard: Answer["window"], now: number): void {
+  answered(shard: Shard, { node, mayForward }: Target, heard: Answer["window"], now: number): void {
     const before = this.#of(shard);
-    const leader = heard?.leader ?? (mayHandOn ? null : node.id);
+    const leader = heard?.leader ?? (mayForward ? null : node.id);
     const kept = leader === before.leader ? before.window : undefined;
     this.#hints.set(shard.name, {
       leader,
@@ -88,10 +88,10 @@ export class LeaderHints {
     const isNamed = named !== undefined && named.id !== target.node.id;
     if (isNamed && !(isDoubtful && this.#silent.has(named))) {
       this.#hints.set(shard.name, { leader: named.id, isDoubtful });
-      return { node: named, mayHandOn: false };
+      return { node: named, mayForward: false };
     }
     this.#hints.set(shard.name, { leader: null, isDoubtful });
-    return { node: this.#after(target.node, order), mayHandOn: true };
+    return { node: this.#after(target.node, order), mayForward: true };
   }
 
   #after(node: NodeAddress, order: readonly NodeAddress[]): NodeAddress {

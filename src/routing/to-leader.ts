@@ -82,9 +82,9 @@ export class LeaderCall<R extends LeaderRequest> {
     return this.#identity?.window !== undefined || mayRepeat(this.#request);
   }
 
-  #isKnownLeader({ node, mayHandOn }: Target): boolean {
+  #isKnownLeader({ node, mayForward }: Target): boolean {
     const { hints, silent } = this.#router;
-    return !mayHandOn && hints.leader(this.#present)?.id === node.id && !silent.isSuspect(node);
+    return !mayForward && hints.leader(this.#present)?.id === node.id && !silent.isSuspect(node);
   }
 
   /** Where to go after a failure. Throws if the request is over. */
@@ -108,11 +108,11 @@ export class LeaderCall<R extends LeaderRequest> {
     const next = router.hints.failed(this.#present, router.order(call, this.#present), target, failure);
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
-      if (!target.mayHandOn && next.mayHandOn && next.node !== target.node)
+      if (!target.mayForward && next.mayForward && next.node !== target.node)
         await router.wake(call, shard, next.node);
       throw attempts.problem();
     }
-    await router.pause(call, shard, attempts, !next.mayHandOn);
+    await router.pause(call, shard, attempts, !next.mayForward);
     return next;
   }
 
@@ -123,7 +123,7 @@ export class LeaderCall<R extends LeaderRequest> {
     router.hints.named(this.#present, answer.leader);
     const leader = router.hints.leader(this.#present);
     const isReached = leader !== null && !router.silent.hasFailed(leader);
-    return isReached ? { node: leader, mayHandOn: false } : { node, mayHandOn: true };
+    return isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
   }
 
   /**
@@ -153,7 +153,7 @@ export class LeaderCall<R extends LeaderRequest> {
   /** Asks a follower, and counts the call as lost as soon as it is slow. */
   #askBriefly(node: NodeAddress): Promise<AnswerOf<R>> {
     return new Promise((resolve, reject) => {
-      this.#ask({ node, mayHandOn: true }, () => resolve(lost)).then(resolve, reject);
+      this.#ask({ node, mayForward: true }, () => resolve(lost)).then(resolve, reject);
     });
   }
 
@@ -167,7 +167,7 @@ export class LeaderCall<R extends LeaderRequest> {
     const isOver = (): boolean => state === "over";
     return new Promise((resolve, reject) => {
       const watch = async (): Promise<void> => {
-        if (state !== "waiting" || (target.mayHandOn && !this.#isRepeatable)) return;
+        if (state !== "waiting" || (target.mayForward && !this.#isRepeatable)) return;
         state = "watching";
         const leader = await this.#otherLeader(target.node, sentAt, isOver);
         if (isOver()) return;

@@ -43,8 +43,8 @@ export interface Call {
 
 export interface AskOptions {
   readonly timeoutMs: number;
-  /** Whether the node may hand the request on to the leader. Otherwise it answers itself, or names the leader. */
-  readonly mayHandOn: boolean;
+  /** Whether the node may forward the request to the leader. Otherwise it answers itself, or names the leader. */
+  readonly mayForward: boolean;
   /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
   readonly knownIndex: Index;
   readonly slow?: SlowCall | undefined;

@@ -123,8 +123,8 @@ export class FakeHost implements Host {
 }
 
 /** Asks a node. Its answers come into the list. */
-export function answersOf(node: Node, request: Request, timeoutMs = 5_000, mayHandOn = true): Answer[] {
+export function answersOf(node: Node, request: Request, timeoutMs = 5_000, mayForward = true): Answer[] {
   const answers: Answer[] = [];
-  node.request(request, timeoutMs, mayHandOn, (answer) => answers.push(answer));
+  node.request(request, timeoutMs, mayForward, (answer) => answers.push(answer));
   return answers;
 }

@@ -72,7 +72,7 @@ class Host extends FakeHost {
 
   #call(
     to: string,
-    mayHandOn: boolean,
+    mayForward: boolean,
     request: Request,
     ms: number,
     answer: (answer: Answer | null) => void,
@@ -86,7 +86,7 @@ class Host extends FakeHost {
     };
     this.after(ms + stepMs, () => end(null));
     const back = (given: Answer): void => this.#fleet.carry(to, this.#name, () => end(given));
-    this.#fleet.carry(this.#name, to, (node) => node.request(request, ms, mayHandOn, back));
+    this.#fleet.carry(this.#name, to, (node) => node.request(request, ms, mayForward, back));
   }
 
   #peer(id: NodeId): string {
@@ -153,11 +153,11 @@ export class Fleet {
   }
 
   /** Asks a node, and lets time pass until it answers or starts again. */
-  ask(name: string, request: Request, timeoutMs = 5_000, mayHandOn = true): Answer {
+  ask(name: string, request: Request, timeoutMs = 5_000, mayForward = true): Answer {
     const node = this.node(name);
     const answers: Answer[] = [];
     this.host(name).guard(() =>
-      node.request(request, timeoutMs, mayHandOn, (answer) => answers.push(answer)),
+      node.request(request, timeoutMs, mayForward, (answer) => answers.push(answer)),
     );
     this.until(() => answers.length > 0 || this.node(name) !== node);
     return answers[0] ?? { kind: "failure", reason: "outcome-unknown", leader: null };

@@ -123,7 +123,7 @@ describe("a node refuses, with a reason of its own,", () => {
     expect(load(leader)).toEqual(nothing);
   });
 
-  it("what it would hand on beyond the bytes that may wait, till it has answers or the time is over", () => {
+  it("what it would forward beyond the bytes that may wait, till it has answers or the time is over", () => {
     const leader = leading();
     depose(leader);
     const answers: ((answer: Answer | null) => void)[] = [];
@@ -137,7 +137,7 @@ describe("a node refuses, with a reason of its own,", () => {
     }
   });
 
-  it("no reads for the bytes that wait: a follower serves them while what it handed on has no answer", () => {
+  it("no reads for the bytes that wait: a follower serves them while what it forwarded has no answer", () => {
     const leader = leading();
     depose(leader);
     leader.host.forward = () => {};

@@ -65,7 +65,7 @@ test("requests that a full node refuses, or that time out, are failures", () => 
   });
 });
 
-test("a command that is handed on counts at the leader only, and a lost one is a lost call", () => {
+test("a command that is forwarded counts at the leader only, and a lost one is a lost call", () => {
   const trio = new Trio();
   trio.elect(1);
   trio.ask(2, create);

@@ -159,7 +159,7 @@ describe("an object that was superseded by another instance of it", () => {
     },
   );
 
-  it("hands on no read, because that would confirm it", () => {
+  it("forwards no read, because that would confirm it", () => {
     const follower = new Leader([1, 2, 3]);
     follower.node.receive([heartbeat], () => {});
     supersede(follower);

@@ -12,7 +12,7 @@ import type { UnsyncedDatabase } from "./storage/unsynced-database.ts";
 interface Call {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** None in a request that is handed on. */
+  /** None in a request that is forwarded. */
   readonly messages: readonly Message[];
   readonly arrive: (target: Node) => void;
 }

@@ -56,7 +56,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     const node = this.#reach(to);
     const answer: Answer = this.leaderless.has(to.shard)
       ? { kind: "failure", reason: "not-leader", leader: null }
-      : this.fleet.ask(`${to.shard}/${to.id}`, request, asked.timeoutMs, asked.mayHandOn);
+      : this.fleet.ask(`${to.shard}/${to.id}`, request, asked.timeoutMs, asked.mayForward);
     const members = node.membersAfter(asked.knownIndex);
     await this.#happen("after", request, to.shard);
     return { answer: answerTo(request, answer), members, shards: undefined };

@@ -38,16 +38,16 @@ const overtaken = { kind: "outcome", outcome: { kind: "refused", refusal: { reas
 async function answerTo(
   late: Command,
   meanwhile: readonly Command[],
-  { isKnown = true, isHandedOn = false } = {},
+  { isKnown = true, isForwarded = false } = {},
 ): Promise<Answer> {
   const cluster = await new TestCluster(3).bootstrap();
   await cluster.create("a");
   const leader = await cluster.leader();
   // The clock of a node is known by the node's name.
-  const node = isHandedOn ? (leader % 3) + 1 : leader;
+  const node = isForwarded ? (leader % 3) + 1 : leader;
   const link = linkTo(cluster.nodes, cluster.member(node));
   const { link: slow, release } = held(isKnown ? link : { ...link, name: `new ${link.name}` });
-  const options = { timeoutMs: 60_000, forwarded: !isHandedOn, knownIndex: null };
+  const options = { timeoutMs: 60_000, forwarded: !isForwarded, knownIndex: null };
   const reply = askNode(slow, asked(late), options);
   // What a quicker call tells of the node's clock may be wrong by as much.
   await new Promise((resolve) => setTimeout(resolve, 1_100));
@@ -72,7 +72,7 @@ describe("a call that hangs has no effect once its client's next attempt was ans
   it("also the first call of a Worker to the node", async () => {
     const isKnown = false;
     expect(await answerTo(fence("old"), [fence("new")], { isKnown })).toMatchObject(overtaken);
-    const handedOn = await answerTo(fence("old"), [fence("new")], { isKnown, isHandedOn: true });
-    expect(handedOn).toMatchObject(overtaken);
+    const forwarded = await answerTo(fence("old"), [fence("new")], { isKnown, isForwarded: true });
+    expect(forwarded).toMatchObject(overtaken);
   });
 });

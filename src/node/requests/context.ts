@@ -34,8 +34,8 @@ export interface ServeContext {
   readonly timeoutMs: number;
   /** The end of this node's log when the request was first served. */
   readonly seenIndex: Index;
-  /** Whether this node may hand the request on to the leader. A request from a peer is not handed on again. */
-  readonly mayHandOn: boolean;
+  /** Whether this node may forward the request to the leader. A request from a peer is not forwarded again. */
+  readonly mayForward: boolean;
 }
 
 /** An append that waits for others, to share an entry with them. */
@@ -131,7 +131,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
 };
 
 /** Hands a request on to the leader, once. */
-export function handOn(
+export function forward(
   parts: MemberParts,
   request: LeaderRequest,
   context: ServeContext,
@@ -139,7 +139,7 @@ export function handOn(
 ): void {
   const { raft, detector } = parts;
   const { leader, id, currentTerm: term } = raft.state;
-  if (!context.mayHandOn || leader === null || leader === id || detector.isLeaderLost) {
+  if (!context.mayForward || leader === null || leader === id || detector.isLeaderLost) {
     pending.answer(failure(parts, "not-leader"));
     return;
   }

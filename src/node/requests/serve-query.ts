@@ -8,7 +8,7 @@ import {
   awaitTurn,
   confirm,
   failure,
-  handOn,
+  forward,
   type MemberParts,
   type MemberRequest,
   type ServeContext,
@@ -56,7 +56,7 @@ export function serveQuery(parts: MemberParts, request: Asked, context: ServeCon
       asker: { id, term },
       ...(mayWrite && { mayWrite }),
     } as const;
-    handOn(parts, asked, context, { answer });
+    forward(parts, asked, context, { answer });
   }
 }
 

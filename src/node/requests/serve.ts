@@ -15,7 +15,7 @@ import {
   awaitTurn,
   confirm,
   failure,
-  handOn,
+  forward,
   type LeaderRequest,
   type MemberParts,
   type MemberRequest,
@@ -35,7 +35,7 @@ export function openRequest(
   parts: MemberParts,
   request: MemberRequest,
   timeoutMs: number,
-  mayHandOn: boolean,
+  mayForward: boolean,
   answer: (answer: Answer) => void,
 ): { readonly serve: (waitedMs: number) => void; readonly pending: PendingRequest } {
   const pending = new PendingRequest(answer, () => failure(parts, "timeout"));
@@ -43,7 +43,7 @@ export function openRequest(
   return {
     serve: (waitedMs) => {
       const seenIndex = parts.raft.state.lastIndex;
-      const context = { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayHandOn, seenIndex };
+      const context = { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayForward, seenIndex };
       if (!pending.isAnswered) serve(parts, request, context);
     },
     pending,
@@ -86,7 +86,7 @@ function serve(parts: MemberParts, request: MemberRequest, context: ServeContext
     parts.detector.needLeader(request.suspects);
   }
   if (request.kind === "query") serveQuery(parts, request, context);
-  else if (raft.state.role.name !== "leader") handOn(parts, request, context, pending);
+  else if (raft.state.role.name !== "leader") forward(parts, request, context, pending);
   else lead(parts, request, context);
 }
 

@@ -102,7 +102,7 @@ export interface LoadStatus {
 /** The work of a node since its object started. None of these numbers grows while the shard sleeps. */
 export interface Counters {
   readonly alarms: number;
-  /** Calls to peers: messages, and requests that were handed on. */
+  /** Calls to peers: messages, and requests that were forwarded. */
   readonly calls: number;
   /** Written rows. Removed rows and alarms are not counted. */
   readonly rows: number;
@@ -123,7 +123,7 @@ export interface MemberMeasures {
   /** The encoded bytes of these records. */
   readonly recordBytes: number;
   readonly refusals: Counts;
-  /** If a failed request was handed on, both nodes may count it. */
+  /** If a failed request was forwarded, both nodes may count it. */
   readonly failures: Counts;
   readonly elections: number;
   /** The number of terms whose leader it has heard of, not counting the first. */

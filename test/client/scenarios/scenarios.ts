@@ -10,7 +10,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   "appends happen exactly once while leaders crash": appendsWhileLeadersCrash,
   "a conflict carries the actual tail": conflictsCarryTheTail,
   "a worker that dies is replaced while leaders crash, and no record is lost": aDeadWorkerIsReplaced,
-  "workers that end hand their work on": workersTakeTurns,
+  "workers that end hand their work over": workersTakeTurns,
   "a live reader sees each record once and in order while leaders crash": followWhileLeadersCrash(),
   "live readers end with their log or their loop": readersEnd(),
   "live readers end with their log or their loop, by server-sent events": readersEnd({ via: "events" }),

@@ -99,7 +99,7 @@ describe("with only a majority, an entry confirms reads", () => {
   });
 });
 
-describe("a follower that hands a read on", () => {
+describe("a follower that forwards a read", () => {
   test("need not answer the round", () => {
     const { cluster, leader } = settled();
     const context = leader.readFor(2, leader.state.currentTerm);

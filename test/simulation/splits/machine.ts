@@ -22,7 +22,7 @@ import type { SplitWorld } from "./world.ts";
 /** The terms of a call. Only a Worker says which members it knows. */
 export interface Terms {
   readonly timeoutMs: number;
-  readonly mayHandOn: boolean;
+  readonly mayForward: boolean;
   readonly knownIndex?: Index;
 }
 
@@ -204,12 +204,12 @@ export class Machine implements Host {
   request(
     request: Request,
     timeoutMs: number,
-    mayHandOn: boolean,
+    mayForward: boolean,
     give: (answer: Answer, node: Node) => void,
   ) {
     this.#arrive((node) => {
       const check = this.#wire.oracle.asked(this, request);
-      node.request(request, timeoutMs, mayHandOn, (answer) => {
+      node.request(request, timeoutMs, mayForward, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
         if (this.#haunting.isUnderWay) this.#wire.oracle.committed(this, readable ?? 0);
@@ -341,12 +341,12 @@ export class Machine implements Host {
     to: NodeAddress,
     request: Request,
     timeoutMs: number,
-    mayHandOn: boolean,
+    mayForward: boolean,
     answer: (answer: Answer | null) => void,
   ): void {
     const back = this.#wayBack();
     const done = (reply: Reply | null): void => back(() => answer(reply?.answer ?? null));
-    this.#leave(() => this.#wire.call(this, to, request, { timeoutMs, mayHandOn }, done));
+    this.#leave(() => this.#wire.call(this, to, request, { timeoutMs, mayForward }, done));
   }
 
   #letOut(messages: readonly Message[], effect: () => void): void {

@@ -63,7 +63,7 @@ export class Network implements Wire {
     from: Machine | null,
     { shard, id }: NodeAddress,
     request: Request,
-    { timeoutMs, mayHandOn, knownIndex }: Terms,
+    { timeoutMs, mayForward, knownIndex }: Terms,
     done: (reply: Reply | null) => void,
   ): void {
     const world = this.#world;
@@ -78,7 +78,7 @@ export class Network implements Wire {
     };
     const timer = world.scheduler.after(timeoutMs + world.timeoutMs / 2, () => settle(null));
     const arrive = (): void =>
-      to.request(request, timeoutMs, mayHandOn, (answer, node) => {
+      to.request(request, timeoutMs, mayForward, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
         this.travel(to, from, () => settle({ answer, members, shards: node.identity?.shards }));
       });

@@ -125,12 +125,12 @@ export class Machine implements Host {
   request(
     request: Request,
     timeoutMs: number,
-    mayHandOn: boolean,
+    mayForward: boolean,
     answer: (answer: Answer, readable: number) => void,
   ): boolean {
     return this.#arrive(
       (node) =>
-        node.request(request, timeoutMs, mayHandOn, (result) => {
+        node.request(request, timeoutMs, mayForward, (result) => {
           const readable = this.#readableIn(node);
           this.#leave(() => answer(result, readable));
         }),

@@ -24,7 +24,7 @@ export class Network implements Wire {
   readonly #past: { readonly from: Machine; readonly to: NodeId; readonly messages: readonly Message[] }[] =
     [];
   eavesdrop: Eavesdropper = () => 0;
-  /** Sees each request that a node hands on. */
+  /** Sees each request that a node forwards. */
   onForward: (request: Request) => void = () => {};
 
   constructor(world: World, machines: readonly Machine[]) {

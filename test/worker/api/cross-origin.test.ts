@@ -251,7 +251,7 @@ describe("a page of an origin of CORS_ORIGINS can read", () => {
   });
 });
 
-test("a socket is handed on as it is, wherever its page is from: its token says what it may do", async () => {
+test("a socket is passed through as it is, wherever its page is from: its token says what it may do", async () => {
   for (const origin of [ours, others]) {
     const api = served();
     const headers = { ...bearer, Origin: origin, Upgrade: "websocket", Connection: "Upgrade" };

@@ -223,7 +223,7 @@ export class FakeNodes implements Nodes {
     if (leader === null) return failure("not-leader", null);
     if (request.kind === "query") return this.#query(address, request);
     if (request.kind === "leader") return { kind: "leader", leader };
-    if (leader !== address.id && !options.mayHandOn) return failure("not-leader", leader);
+    if (leader !== address.id && !options.mayForward) return failure("not-leader", leader);
     if (this.down.has(`${address.shard}/${leader}`)) return failure("outcome-unknown", leader);
     if (request.kind === "read-index") return { kind: "read-index", index: toIndex(0) };
     if (request.kind === "transfer") {

@@ -132,7 +132,7 @@ export class TestNode {
     return this.readTogether(1, atLeast)[0] ?? "not-leader";
   }
 
-  /** A read that a peer hands on, in a term of that peer. */
+  /** A read that a peer forwards, in a term of that peer. */
   readFor(id: NodeId, term: number): number | "not-leader" {
     return this.#input((raft) => raft.read(toIndex(0), { id, term }));
   }
