@@ -1,6 +1,6 @@
 import { type LoadResult, loadResult } from "./load.ts";
 
-/** Messages under way at once: a session takes no more than 256, and 2 MB are enough for any. */
+/** Messages in flight at once: a session takes no more than 256, and 2 MB are enough for any. */
 const windowMessages = 256;
 const windowRecords = 16_000;
 

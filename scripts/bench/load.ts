@@ -17,7 +17,7 @@ export interface LoadOptions {
   readonly requests: () => () => LoadRequest;
 }
 
-/** A connection to a server, with one request under way at a time. */
+/** A connection to a server, with one request in flight at a time. */
 export interface Connection {
   /** Throws if it fails, because a result that includes failures means nothing. */
   request(): Promise<void>;
@@ -31,7 +31,7 @@ export interface LoadResult {
   readonly p99Ms: number;
 }
 
-/** Keeps one HTTP request under way on each connection. Throws at the first answer that is not a success. */
+/** Keeps one HTTP request in flight on each connection. Throws at the first answer that is not a success. */
 export function applyLoad({ url, connections, seconds, requests }: LoadOptions): Promise<LoadResult> {
   const open = (): Connection => {
     const client = new Client(url);

@@ -118,7 +118,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ],
   ],
   "A node": [
-    ["requests under way", count(requestsMax), "too-many-requests"],
+    ["requests in flight", count(requestsMax), "too-many-requests"],
     [
       "reads among them, with long polls of busy logs (the others take a socket)",
       count(readersMax),
@@ -134,7 +134,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["the same, with the answers that follow", mebibytes(unreadBytesMax.all), disconnected],
   ],
   "A session": [
-    ["requests under way", count(sessionLimits.requests), disconnected],
+    ["requests in flight", count(sessionLimits.requests), disconnected],
     ["their messages together", characters(sessionLimits.characters), disconnected],
     ["one append", characters(sessionLimits.messageCharacters), disconnected],
     [

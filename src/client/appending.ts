@@ -122,10 +122,10 @@ export interface ProducerBatch {
 
 /**
  * The producers that make single appends to one log happen exactly once. Each append uses one producer alone, and returns it to
- * the pool afterwards. So the pool grows to the highest number of appends that were under way at the same time.
+ * the pool afterwards. So the pool grows to the highest number of appends that were in flight at the same time.
  */
 export class ProducerPool {
-  /** The producers without an append under way, each with the number of its next batch. */
+  /** The producers without an append in flight, each with the number of its next batch. */
   #free: Omit<ProducerBatch, "epoch">[] = [];
 
   async run<T>(append: (batch: ProducerBatch, history: History) => Promise<T>): Promise<T> {

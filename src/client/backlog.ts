@@ -30,7 +30,7 @@ const recordsMax = 1_000;
 
 /** The memory that a record takes in addition to its text, roughly, bytes. */
 const recordCost = 200;
-/** The memory at which the backlog is full, bytes. It is more than a session can have under way. */
+/** The memory at which the backlog is full, bytes. It is more than a session can have in flight. */
 const memoryMax = 6_000_000;
 
 const notAscii = /[^\0-\x7f]/;

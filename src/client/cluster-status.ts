@@ -18,7 +18,7 @@ export interface ClusterStatus {
   readonly storageFull: boolean;
   /** Only if all nodes have lost their storage. The shard never serves again. */
   readonly storageLost?: true | undefined;
-  /** Only while a split is under way. */
+  /** Only while a split is in progress. */
   readonly split?: ShardSplit | undefined;
   /** Only if the shard has been over a threshold for minutes, and does not split by itself. */
   readonly overload?: ShardOverload | undefined;
@@ -65,7 +65,7 @@ export interface ShardSummary
   readonly members: readonly ClusterMember[];
 }
 
-/** A split that is under way. */
+/** A split that is in progress. */
 export interface ShardSplit {
   /** The id of the new shard. That shard shows its own `clearing` too. */
   readonly into: string;
@@ -135,7 +135,7 @@ export interface ClusterMember {
   readonly clock?: number | undefined;
   /** Alarms fired, calls to peers made and rows written since its object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
-  /** Requests under way in it. */
+  /** Requests in flight in it. */
   readonly requests?: number | undefined;
   /** Reads that wait in it: for a majority, a commit, or the next record. */
   readonly waitingReaders?: number | undefined;

@@ -207,7 +207,7 @@ export interface Tenant {
   readonly activity: {
     /** The estimated processor time of its work since the nodes last started. */
     readonly workMs: number;
-    /** Its requests under way. */
+    /** Its requests in flight. */
     readonly requests: number;
     /** Its work that waits because the tenant has used up its quota of a node's time. */
     readonly waiting: number;

@@ -25,11 +25,11 @@ type SessionAnswer =
 /** A session that has begun. */
 interface Session extends Welcome {
   readonly socket: Socket<SessionAnswer>;
-  /** The number of batches under way. They are the first ones of the backlog. */
+  /** The number of batches in flight. They are the first ones of the backlog. */
   sent: number;
 }
 
-/** The most bytes under way. More is not faster, and other clients of the cluster need room too. */
+/** The most bytes in flight. More is not faster, and other clients of the cluster need room too. */
 const windowBytes = 2_097_152;
 
 /** Room for the parts of a message other than its records, characters. */
@@ -51,7 +51,7 @@ const bytesPerMsMin = 20;
 /**
  * Appends the batches of a backlog in their order, each exactly once.
  *
- * A session has many batches under way, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
+ * A session has many batches in flight, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
  * outcome is known. The next session sends all others again, under the same numbers.
  *
  * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
@@ -158,7 +158,7 @@ export class Delivery {
       for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
         this.#assertOwn(answer);
         this.#stored(answer);
-        session.sent = lowered(session.sent, 1, "the batches under way");
+        session.sent = lowered(session.sent, 1, "the batches in flight");
         this.#send(session);
       }
     } finally {

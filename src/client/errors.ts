@@ -43,7 +43,7 @@ export function isProblem<Kind extends Problem["kind"]>(
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
-  // 429: too much is under way, so a later attempt may succeed.
+  // 429: too much is in flight, so a later attempt may succeed.
   return status >= 400 && status < 500 && status !== 429;
 }
 
@@ -99,7 +99,7 @@ interface Facts {
   /** One of `bytesMax` and `recordsMax` is the limit. `record`: the position of a record that is too large by itself. */
   "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
   "fork-too-deep": { readonly depthMax: number };
-  "members-change-under-way": Configured;
+  "members-change-in-progress": Configured;
   "stale-configuration": Configured;
   "cluster-size": { readonly membersMax: number };
   /** `currentHolder` is the worker that has the wake. */

@@ -53,7 +53,7 @@ export interface TimberlineOptions {
    */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;
   /**
-   * Opens the WebSockets. With null, live readers are event streams, and a producer has only one batch under way, which is slower.
+   * Opens the WebSockets. With null, live readers are event streams, and a producer has only one batch in flight, which is slower.
    * @default the global WebSocket
    */
   readonly WebSocket?: typeof WebSocket | null;

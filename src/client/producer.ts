@@ -18,7 +18,7 @@ const room = Promise.resolve();
 
 /**
  * Appends many records fast, in the order of the calls, each exactly once. It gathers them into batches, and has many batches
- * under way. Close it at the end.
+ * in flight. Close it at the end.
  *
  * If the log can't take a value or its batch, only that value or batch fails. Any other failure ends the producer, and no later
  * record is stored.

@@ -52,7 +52,7 @@ export interface WorkParts {
 export class Deliveries {
   readonly #registry: Registry;
   readonly #parts: WorkParts;
-  /** The bounds of the calls under way: each call adds its own. */
+  /** The bounds of the calls in flight: each call adds its own. */
   readonly #calls = new Set<Bound>();
   /** Subscriptions that wait for a call to end, in their order. */
   readonly #queue = new Set<KnownSubscription>();

@@ -13,14 +13,14 @@ const notificationsMax = 1_000;
 export class KnownSubscription {
   /** The host of its webhook; null: it has none. */
   readonly host: string | null;
-  /** When the delivery under way is over at the latest, ms since the epoch; null: there is none. */
+  /** When the delivery in flight is over at the latest, ms since the epoch; null: there is none. */
   deliveringUntil: number | null = null;
   /** Whether it waits for another call to a webhook to end. */
   isQueued = false;
   /** The id of the wake that has been queued, kept until its call begins. Its lease does not run meanwhile. */
   queuedWakeId: string | null = null;
   /**
-   * Whether a look is under way that the alarm did not wait for, because another step of this subscription was running. That look
+   * Whether a look is in progress that the alarm did not wait for, because another step of this subscription was running. That look
    * may have taken the notifications.
    */
   hasLateLook = false;
@@ -114,7 +114,7 @@ export class KnownSubscription {
     return isMatched(configuration, path) || explicitPathsOf(links).has(path);
   }
 
-  /** When something is due, ms since the epoch; null: nothing is. A delivery under way is not due again. */
+  /** When something is due, ms since the epoch; null: nothing is. A delivery in progress is not due again. */
   nextAt(): number | null {
     if (this.isQueued) return null;
     const { subscription } = this.#stored;
@@ -195,7 +195,7 @@ export class Checked {
   }
 
   /**
-   * Rewrites the hint from all subscriptions. No look may be under way, because a look takes the notifications out of its subscription.
+   * Rewrites the hint from all subscriptions. No look may be in progress, because a look takes the notifications out of its subscription.
    */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);

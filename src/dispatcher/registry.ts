@@ -65,7 +65,7 @@ export class Registry {
   readonly #known = new Map<string, KnownSubscription>();
   /** Steps of one subscription take turns, because concurrent ones would only conflict. */
   readonly #turns = new Turns<KnownSubscription>();
-  /** How many writes are under way. */
+  /** How many writes are in flight. */
   #writing = 0;
   readonly #unwritten = new Set<Subscription>();
   #loading: Promise<void> | null = null;
@@ -105,7 +105,7 @@ export class Registry {
   }
 
   /**
-   * All subscriptions except `id`, as they will be after the writes under way. If these writes did not count, many concurrent
+   * All subscriptions except `id`, as they will be after the writes in flight. If these writes did not count, many concurrent
    * creations would all find room.
    */
   others(id: string): readonly Subscription[] {
@@ -174,7 +174,7 @@ export class Registry {
     });
   }
 
-  /** Sets the alarm that checks on a write under way. It must be set again whenever an alarm has fired. */
+  /** Sets the alarm that checks on a write in flight. It must be set again whenever an alarm has fired. */
   guard(): void {
     if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
   }
@@ -294,7 +294,7 @@ function warnOfNoRoom(id: string): void {
 
 /** Runs the tasks with the same key one after the other, even if one of them fails. */
 export class Turns<Key> {
-  /** The last task of each key, while it is under way. The promise never rejects. */
+  /** The last task of each key, while it is in progress. The promise never rejects. */
   readonly #last = new Map<Key, Promise<void>>();
 
   run<T>(key: Key, task: () => Promise<T>): Promise<T> {

@@ -39,10 +39,10 @@ const earlyMax = 1_000;
 const turnMsMax = 2_000;
 
 /**
- * How many operations of one tenant may be under way for one subscription. They run one after the other, and most need a round
+ * How many operations of one tenant may be in flight for one subscription. They run one after the other, and most need a round
  * trip.
  */
-const underWayMax = 100;
+const inFlightMax = 100;
 
 /** The pause if the subscriptions could not be read, ms. */
 const againMs = 1_000;
@@ -67,11 +67,11 @@ export class Subscriptions {
    * neither may use up all the time.
    */
   readonly #operationLimiter: RateLimiter;
-  /** How many operations are under way, by tenant and subscription. */
-  readonly #underWay = new Map<string, number>();
+  /** How many operations are in flight, by tenant and subscription. */
+  readonly #inFlight = new Map<string, number>();
   /** Streams that changed before the subscriptions were read. */
   #early: readonly string[] = [];
-  /** How many calls of `run` are under way. */
+  /** How many calls of `run` are in flight. */
   #runs = 0;
 
   /** `quota`: see `RateLimiterParts`. */
@@ -128,20 +128,20 @@ export class Subscriptions {
   }
 
   /**
-   * Runs `body`, unless too many operations with the same `line` (tenant and subscription) are under way. Each tenant is counted
+   * Runs `body`, unless too many operations with the same `line` (tenant and subscription) are in flight. Each tenant is counted
    * separately, so no tenant can lock out the owner.
    */
   async #bounded(line: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
-    const count = this.#underWay.get(line) ?? 0;
-    if (count >= underWayMax)
-      throw new Problem("too-many-requests", `${underWayMax} requests wait for this subscription already.`);
-    this.#underWay.set(line, count + 1);
+    const count = this.#inFlight.get(line) ?? 0;
+    if (count >= inFlightMax)
+      throw new Problem("too-many-requests", `${inFlightMax} requests wait for this subscription already.`);
+    this.#inFlight.set(line, count + 1);
     try {
       return await body();
     } finally {
-      const left = (this.#underWay.get(line) ?? 0) - 1;
-      if (left > 0) this.#underWay.set(line, left);
-      else this.#underWay.delete(line);
+      const left = (this.#inFlight.get(line) ?? 0) - 1;
+      if (left > 0) this.#inFlight.set(line, left);
+      else this.#inFlight.delete(line);
     }
   }
 

@@ -184,8 +184,8 @@ export class ObjectCounters {
   /** Rows written or removed, with index rows, and each alarm that was set. */
   rowsWritten = 0;
   readonly #now: () => number;
-  #underWay = 0;
-  /** When the work under way began. Null: there is none. */
+  #inFlight = 0;
+  /** When the work in progress began. Null: there is none. */
   #activeSince: number | null = null;
   #activeMs = 0;
   /** The durations of the last calls to each peer, ms. */
@@ -224,12 +224,12 @@ export class ObjectCounters {
   /** Counts the object as active until the work is done. */
   async until<T>(work: Promise<T>): Promise<T> {
     this.#activeSince ??= this.#now();
-    this.#underWay += 1;
+    this.#inFlight += 1;
     try {
       return await work;
     } finally {
-      this.#underWay = lowered(this.#underWay, 1, "the billed calls under way");
-      if (this.#underWay === 0) {
+      this.#inFlight = lowered(this.#inFlight, 1, "the billed calls in flight");
+      if (this.#inFlight === 0) {
         this.#activeMs += msSince(this.#activeSince, this.#now());
         this.#activeSince = null;
       }

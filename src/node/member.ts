@@ -174,7 +174,7 @@ export class Member {
     return this.#clock.now();
   }
 
-  /** The work under way. */
+  /** The work in progress. */
   get load(): LoadStatus {
     const { requests, bytes } = this.#load;
     const { role } = this.raft.state;
@@ -365,7 +365,7 @@ export class Member {
     this.#drain();
   }
 
-  /** Runs a cycle, unless a write is under way. Inputs that arrive during a write wait, and then form one cycle. */
+  /** Runs a cycle, unless a write is in flight. Inputs that arrive during a write wait, and then form one cycle. */
   #drain(): void {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
@@ -505,7 +505,7 @@ export class Member {
     const position = this.raft.writePosition();
     this.#syncs += 1;
     this.#host.sync(() => {
-      this.#syncs = lowered(this.#syncs, 1, "the writes under way");
+      this.#syncs = lowered(this.#syncs, 1, "the writes in flight");
       this.#inputs.unshift(() => {
         this.raft.durable(position, this.now());
         this.#take(null);

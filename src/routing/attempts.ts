@@ -56,7 +56,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     "bytes-limit": ["quota-exceeded", "This would pass the tenant's limit of bytes. Trim or delete logs."],
     "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
     "storage-full": ["storage-full", full],
-    "upgrade-under-way": ["upgrade-under-way", older],
+    "upgrade-in-progress": ["upgrade-in-progress", older],
     unreadable: ["unreadable", "The asked nodes can't find these records in their rows."],
     "archive-unavailable": [
       "archive-unavailable",

@@ -29,7 +29,7 @@ export interface ShardStatus {
   readonly emptiness?: "new" | "lost";
 }
 
-/** Adds nodes to a status check that is under way, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
+/** Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
 export type Others = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,

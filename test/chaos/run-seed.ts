@@ -103,7 +103,7 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
   return { history, findings };
 }
 
-/** Judges each shard at rest. A split that was still under way adds a shard before its old shard falls asleep. */
+/** Judges each shard at rest. A split that was still in progress adds a shard before its old shard falls asleep. */
 async function findingsInShards(scene: Scene): Promise<readonly string[]> {
   const findings = new Map<string, readonly string[]>();
   for (;;) {

@@ -73,7 +73,7 @@ describe("a cluster", () => {
     const again = await cluster
       .changeMembers({ add: [{ region: "eeur" }], expectedIndex })
       .catch((error: unknown) => error);
-    expect(isProblem(again, "stale-configuration", "members-change-under-way")).toBe(true);
+    expect(isProblem(again, "stale-configuration", "members-change-in-progress")).toBe(true);
     await expect.poll(async () => (await cluster.status()).configuration?.voters).toEqual([1, 2]);
     await cluster.changeMembers({ remove: [1] });
     await expect.poll(async () => (await cluster.status()).configuration?.voters).toEqual([2]);

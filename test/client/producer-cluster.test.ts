@@ -25,7 +25,7 @@ it("a producer's records are there once and in order, though connections break a
   for (const json of expected) {
     positions.push(producer.append({ json }).then(({ seq }) => seq));
     if (json % 500 !== 499) continue;
-    // The first of these are stored, and the last are under way.
+    // The first of these are stored, and the last are in flight.
     await positions[json - 400];
     if (json % 2_500 === 2_499) await crashLeader(cluster.url);
     else line.cut();

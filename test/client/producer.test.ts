@@ -70,10 +70,10 @@ describe("a producer", () => {
     ]);
   });
 
-  it("has as many batches under way as the session allows", async () => {
+  it("has as many batches in flight as the session allows", async () => {
     const { server, log } = scene();
     await append(log.producer(single), ...Array(20).keys());
-    expect([server.underWayMax, server.arrived.length]).toEqual([8, 20]);
+    expect([server.inFlightMax, server.arrived.length]).toEqual([8, 20]);
   });
 
   it("appends over HTTP, in larger batches, where there are no WebSockets", async () => {

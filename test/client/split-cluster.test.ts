@@ -66,7 +66,7 @@ test("producers, live readers and consumers go on by themselves while their clus
     while (!isSplit) {
       for (const _ of upTo(6))
         positions.push(producer.append({ json: positions.length }).then(({ seq }) => seq));
-      // Some batches are always under way.
+      // Some batches are always in flight.
       await positions.at(-6);
     }
     positions.push(producer.append({ json: positions.length }, { close: true }).then(({ seq }) => seq));

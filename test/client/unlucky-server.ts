@@ -29,7 +29,7 @@ export class UnluckyServer {
   /** The addresses of all sessions. */
   readonly opened: string[] = [];
   /** Appends of a session that had no answer yet, at most. */
-  underWayMax = 0;
+  inFlightMax = 0;
   #late: { readonly append: Append; readonly at: number }[] = [];
 
   /** A client of it. */
@@ -119,7 +119,7 @@ interface Line {
 class FakeSocket extends EventTarget {
   readonly #server: UnluckyServer;
   readonly #line: Line = { way: "session", end: null };
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(server: UnluckyServer) {
     super();
@@ -131,8 +131,8 @@ class FakeSocket extends EventTarget {
   }
 
   send(text: string): void {
-    this.#underWay += 1;
-    this.#server.underWayMax = Math.max(this.#server.underWayMax, this.#underWay);
+    this.#inFlight += 1;
+    this.#server.inFlightMax = Math.max(this.#server.inFlightMax, this.#inFlight);
     setTimeout(() => this.#hear(JSON.parse(text)), 1);
   }
 
@@ -142,7 +142,7 @@ class FakeSocket extends EventTarget {
 
   #hear(message: Append & { readonly kind: string; readonly id: number }): void {
     const { kind, id } = message;
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
     if (kind === "ping") {
       this.#say({ kind: "pong" });
       return;

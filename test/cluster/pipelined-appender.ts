@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { Socket } from "./sockets.ts";
 
-/** Requests that it has under way at once. */
+/** Requests that it has in flight at once. */
 const WINDOW = 20;
 const RETRY_MS = 50;
 

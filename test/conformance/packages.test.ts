@@ -26,7 +26,7 @@ const allowing = async (...actions: readonly string[]) => ({
   Authorization: `Bearer ${await tokenFor(...actions)}`,
 });
 
-/** The packages append without a producer. So the leader crashes only while no append is under way. */
+/** The packages append without a producer. So the leader crashes only while no append is in flight. */
 const crash = () => crashLeader(cluster.url, bearer(ADMIN_TOKEN));
 
 const words = Array.from({ length: 100 }, (_, at) => `wörd ${at}\n`);

@@ -38,7 +38,7 @@ function depose(leader: Leader): void {
   leader.hear(between(2, 1).in(9).append({ round: 1 }));
 }
 
-describe("what is under way in a node", () => {
+describe("what is in flight in a node", () => {
   it("is counted", () => {
     const leader = leading();
     pending(leader);

@@ -26,7 +26,7 @@ it("a leader removes obsolete rows in steps, and pauses between them", () => {
     leader.fireAlarm(500);
     leader.acknowledge();
     const before = rows();
-    // No time passes. At most two writes were under way, and what waited for them removes rows too.
+    // No time passes. At most two writes were in flight, and what waited for them removes rows too.
     leader.host.flush();
     expect(before - rows()).toBeLessThanOrEqual(2 * options.obsoleteRowsMax);
   }

@@ -170,7 +170,7 @@ describe("a split", () => {
     const fleet = filled();
     fleet.passes = (_, to) => to !== "main~8/3";
     fleet.ask("main/1", { kind: "split" });
-    expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ reason: "split-under-way" });
+    expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ reason: "split-in-progress" });
     expect(fleet.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     fleet.until(() => stepOf(fleet) === undefined);
     fleet.until(

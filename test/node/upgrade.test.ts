@@ -27,7 +27,7 @@ describe("while a node knows only the first format,", () => {
     leader.acknowledge();
     hearThird(leader, firstFormat);
     const before = leader.node.status()?.lastIndex;
-    const refused = { kind: "failure", reason: "upgrade-under-way" };
+    const refused = { kind: "failure", reason: "upgrade-in-progress" };
     expect(leader.ask(deletion)).toMatchObject([refused]);
     expect(leader.node.status()?.lastIndex).toBe(before);
 

@@ -27,7 +27,7 @@ describe("an append goes", () => {
     expect(api.slept).toEqual([]);
   });
 
-  test.each<Fault>(["not-leader", "superseded", "timeout", "upgrade-under-way"])(
+  test.each<Fault>(["not-leader", "superseded", "timeout", "upgrade-in-progress"])(
     "on to another node, as it did not happen: %s",
     async (fault) => {
       fail(1, fault);
@@ -114,7 +114,7 @@ describe("an append goes", () => {
       expect(await isolate.append("a", body)).toMatchObject({ status: 200 });
   });
 
-  test("nowhere when a node has too many requests under way", async () => {
+  test("nowhere when a node has too many requests in flight", async () => {
     fail(1, "too-many-requests");
     const full = await api.append("a", body, producer);
     expect(full).toMatchObject(problem(429, "too-many-requests"));
@@ -143,9 +143,9 @@ describe("an append goes", () => {
 
 describe("the deadline", () => {
   test("ends the wait for nodes of an older version", async () => {
-    for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(50).fill("upgrade-under-way"));
+    for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(50).fill("upgrade-in-progress"));
     const old = await api.append("a", body, {}, "?timeout_ms=700");
-    expect(old).toMatchObject(problem(503, "upgrade-under-way"));
+    expect(old).toMatchObject(problem(503, "upgrade-in-progress"));
     expect(old.headers.get("Retry-After")).toBe("1");
   });
 

@@ -25,7 +25,7 @@ function linkTo(node: (request: Request) => Promise<Response>): NodeLink {
   return { name: "a/1", stub: { fetch } as unknown as DurableObjectStub };
 }
 
-it("a call that hangs ends at its deadline, and leaves nothing under way", async () => {
+it("a call that hangs ends at its deadline, and leaves nothing in flight", async () => {
   const signals: AbortSignal[] = [];
   const hanging = linkTo(({ signal }) => {
     signals.push(signal);
@@ -127,7 +127,7 @@ it("a node that does not know a request of a later version is told apart: nothin
   const later = { kind: "command", command: { kind: "later", name: "a" } } as unknown as NodeRequest;
   const link = linkOf(env.NODES, new TestCluster(1).member(1));
   expect(await askNode(link, later, options)).toMatchObject({
-    answer: { kind: "failure", reason: "upgrade-under-way" },
+    answer: { kind: "failure", reason: "upgrade-in-progress" },
   });
 });
 

@@ -79,7 +79,7 @@ class Viewer {
   readonly #options: ResumableOptions;
   /** Tells the server what the page was loaded with. */
   readonly #loaded: string;
-  /** The last answer. It is a promise, so that a stop waits for a request that is under way. */
+  /** The last answer. It is a promise, so that a stop waits for a request that is in flight. */
   #shown: Promise<Shown | null> = Promise.resolve(null);
 
   constructor(options: ResumableOptions) {

@@ -27,8 +27,8 @@ export interface MembersChange {
 export type ChangeRefusal =
   /** The leader has committed no entry of its own term yet, or has just woken and waits for its peers. Try again soon. */
   | "not-ready"
-  /** Another change is under way. To cancel it, remove its learners while they still catch up. */
-  | "change-under-way"
+  /** Another change is in progress. To cancel it, remove its learners while they still catch up. */
+  | "change-in-progress"
   /** The configuration in force is not the expected one. */
   | "stale-configuration"
   /** A node to remove is not a member. */
@@ -51,10 +51,10 @@ export function nextConfiguration(
   if (commitIndex < leader.termStart) return "not-ready";
   if (change.expectedIndex !== null && change.expectedIndex !== configurationIndex)
     return "stale-configuration";
-  if (isJoint(configuration) || configurationIndex > commitIndex) return "change-under-way";
+  if (isJoint(configuration) || configurationIndex > commitIndex) return "change-in-progress";
   const isCancel =
     change.add.length === 0 && change.remove.every((id) => configuration.learners.includes(id));
-  if (configuration.learners.length > 0 && !isCancel) return "change-under-way";
+  if (configuration.learners.length > 0 && !isCancel) return "change-in-progress";
   const refusal = refusalOf(configuration, change);
   if (refusal !== null) return refusal;
   const next = changed(configuration, change);
@@ -157,8 +157,8 @@ export function appendConfiguration(
 
 /**
  * Allows entries of a newer format, permanently. Such entries follow the new configuration, so a node that has one of them has
- * the configuration too. False: not all members have told this leader that they understand the format, or a change is under
- * way.
+ * the configuration too. False: not all members have told this leader that they understand the format, or a change is in
+ * progress.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
   const { configuration, configurationIndex, commitIndex } = state;
@@ -181,7 +181,7 @@ export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: 
   catchUp.roundBeganAt = now;
 }
 
-/** Takes the next step of a change that is under way: from learners to a joint configuration, and then to the new one. */
+/** Takes the next step of a change that is in progress: from learners to a joint configuration, and then to the new one. */
 export function advanceMembership(state: State, leader: Leader, now: number): void {
   const { configuration, configurationIndex, commitIndex } = state;
   if (commitIndex < leader.termStart || configurationIndex > commitIndex) return;

@@ -75,7 +75,7 @@ export class Raft {
     if (state.role.name !== "leader" || state.role.transfer !== null) return "not-leader";
     if (!hasRoom(state.role.proposals, data.byteLength, state.options.uncommittedBytesMax)) return "busy";
     if (format > state.configuration.format && !raiseFormat(state, state.role, format))
-      return "upgrade-under-way";
+      return "upgrade-in-progress";
     const index = appendCommand(state, state.role, data);
     return { index, term: state.currentTerm };
   }

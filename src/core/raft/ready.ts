@@ -63,4 +63,4 @@ export type NotTaken =
   /** Too much is proposed and not yet committed. */
   | "busy"
   /** Not all members have said yet that they understand the entry's format. */
-  | "upgrade-under-way";
+  | "upgrade-in-progress";

@@ -113,7 +113,7 @@ function send(
   progress.sentCommit = toIndex(Math.min(commitIndex, prevIndex + entries.length));
 }
 
-/** Begins to hand over to a peer. This replaces a transfer that was under way. */
+/** Begins to hand over to a peer. This replaces a transfer that was in progress. */
 export function beginTransfer(state: State, leader: Leader, to: NodeId, now: number): void {
   if (leader.transfer?.to === to) return;
   leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, isTold: false };

@@ -40,7 +40,7 @@ export function advanceSleep(state: State, leader: Leader, now: number, isHostDo
   fallAsleep(state, { term, leader: id, index, round, ...(absent.length > 0 && { absent }) });
 }
 
-/** Whether nothing is under way, the whole log is committed, and all present nodes hold the whole log. */
+/** Whether nothing is in progress, the whole log is committed, and all present nodes hold the whole log. */
 function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Leader): boolean {
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   const isBusy = isChanging || leader.transfer !== null || leader.reads.waiting.length > 0;
@@ -58,7 +58,7 @@ const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): numb
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
 /**
- * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is under way. A busy leader
+ * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is in progress. A busy leader
  * first waits `sleepAfterMs` for more work. A peer that does not answer keeps the shard awake, until it counts as absent.
  */
 export function maySleep(state: State, leader: Leader, now: number): boolean {

@@ -10,7 +10,7 @@ export function beginSnapshot(progress: Progress, told: Index, now: number): voi
   resumeSnapshot(progress, told, now);
 }
 
-/** Chunks under way count as lost: sending continues from the peer's last known commit index. */
+/** Chunks in flight count as lost: sending continues from the peer's last known commit index. */
 function resumeSnapshot(progress: Progress, told: Index, now: number): void {
   progress.nextIndex = toIndex(told + 1);
   progress.inflight = [];

@@ -131,7 +131,7 @@ export interface Transfer {
  * has voted in a later term (decision 21). An old instance can't write. So a read is also confirmed by the commit of an entry
  * that was appended after the read began.
  *
- * A round is one such AppendEntries to each peer. While a round is under way, new reads wait for the next one and share it. So
+ * A round is one such AppendEntries to each peer. While a round is in progress, new reads wait for the next one and share it. So
  * there is one round at a time, however many reads there are.
  */
 export interface PendingReads {

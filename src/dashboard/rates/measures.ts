@@ -20,7 +20,7 @@ export const measures: readonly Measure[] = [
     name: "Elections begun",
     of: (before, now) => ofNodes(now, (node) => grown("elections_total", before, now, node)),
   },
-  { name: "Requests under way", of: (_, now) => ofNodes(now, (node) => now.sum("requests", node)) },
+  { name: "Requests in flight", of: (_, now) => ofNodes(now, (node) => now.sum("requests", node)) },
   { name: "Storage, MB", of: (_, now) => ofNodes(now, (node) => inMb(now.sum("storage_bytes", node))) },
 ];
 

@@ -66,7 +66,7 @@ export class Archiver {
     return { archiver: this.#after, archiverLookedTo: this.#looks.sleep() };
   }
 
-  /** Whether a segment is under way. */
+  /** Whether a segment is in flight. */
   get isBusy(): boolean {
     return this.#isBusy;
   }

@@ -43,7 +43,7 @@ export class BlockCache {
   /** The cached blocks. The most recently used one is last. */
   readonly #blocks = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
   #bytes = 0;
-  #underWay = 0;
+  #inFlight = 0;
   /** The waiting fetches by tenant, in the order of their turns. */
   readonly #waiting = new Map<string, Fetch[]>();
   #isStarting = false;
@@ -80,7 +80,7 @@ export class BlockCache {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const [tenant, queue] of this.#waiting) {
-      if (this.#underWay >= fetchesMax) break;
+      if (this.#inFlight >= fetchesMax) break;
       const next = queue.shift();
       this.#waiting.delete(tenant);
       if (queue.length > 0) this.#waiting.set(tenant, queue);
@@ -90,13 +90,13 @@ export class BlockCache {
   }
 
   #start({ locations, reader }: Fetch): void {
-    this.#underWay += 1;
+    this.#inFlight += 1;
     const hasPaid = locations.some((location) => !this.#blocks.has(keyOf(location)));
     const found = new Map<BlockLocation, readonly Entry[] | null>();
     const settle = (location: BlockLocation, entries: readonly Entry[] | null): void => {
       found.set(location, entries);
       if (found.size < locations.length) return;
-      this.#underWay = lowered(this.#underWay, 1, "the reads of segments under way");
+      this.#inFlight = lowered(this.#inFlight, 1, "the reads of segments in flight");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
       reader.done(
         [...found.values()].every((there) => there !== null),

@@ -44,7 +44,7 @@ export class Reclaimer {
     return { reclaimer: this.#seen };
   }
 
-  /** Whether a scan of the archive is under way. */
+  /** Whether a scan of the archive is in progress. */
   get isBusy(): boolean {
     return this.#isBusy;
   }

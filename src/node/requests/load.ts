@@ -17,7 +17,7 @@ interface Admitted {
   answered(): void;
 }
 
-/** The work under way in one node, which tenants share. */
+/** The work in progress in one node, which tenants share. */
 export class Load {
   /** Requests without an answer yet. */
   readonly requests: PermitPool;
@@ -35,7 +35,7 @@ export class Load {
     this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
   }
 
-  /** What one tenant has under way. */
+  /** What one tenant has in flight. */
   of(tenant: string): { readonly requests: number; readonly queuedBytes: number } {
     return { requests: this.requests.heldBy(tenant), queuedBytes: this.bytes.heldBy(tenant) };
   }
@@ -45,7 +45,7 @@ export class Load {
    * after their requests are over.
    */
   refusal(request: Request, unconfirmed: number): FailureReason | null {
-    // A split must get through when the node is overloaded. Each new node has only one pull under way.
+    // A split must get through when the node is overloaded. Each new node has only one pull in flight.
     if (request.kind === "query" && request.query.kind === "pull") return null;
     // A full node must not seem to hang. Each peer and each isolate has only one ping or probe in flight.
     if (

@@ -142,7 +142,7 @@ export interface Expected {
 
 const notKnown = (): null => null;
 
-/** One request under way: answered exactly once, in time or by its deadline. */
+/** One request in flight: answered exactly once, in time or by its deadline. */
 export class PendingRequest {
   /** The answer if the request's time runs out now. */
   ifLate: () => Answer;

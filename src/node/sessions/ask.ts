@@ -70,7 +70,7 @@ export function mayHaveHappened(answer: Answer): boolean {
   return answer.kind === "outcome" && answer.outcome.kind !== "refused";
 }
 
-/** How long to look for a leader, ms: an election may be under way. */
+/** How long to look for a leader, ms: an election may be in progress. */
 export const patienceMs = 10_000;
 export const retryMs = 50;
 

@@ -49,7 +49,7 @@ export interface SessionNode extends ShardNode {
   readonly lastCall: { ms: number };
   /** Bounds the live readers of all of the node's sessions. */
   readonly readerPermits: PermitPool;
-  /** Bounds the characters of the appends that all of its sessions have under way. */
+  /** Bounds the characters of the appends that all of its sessions have in flight. */
   readonly room: PermitPool;
   readonly unread: UnreadRoom;
   /** As `RateLimiter.charge`. */
@@ -72,7 +72,7 @@ interface Answer {
 /**
  * One connection: it appends to many logs and follows many. Requests are answered in their order, and records of live readers
  * come between the answers. Only its live readers outlive the memory of the object. Nothing else needs to, because an object
- * with work under way keeps its memory.
+ * with work in progress keeps its memory.
  */
 export class Session implements ReaderHome {
   /** The tenant towards whose limits the session counts. */
@@ -184,7 +184,7 @@ export class Session implements ReaderHome {
   #request(message: RequestMessage, characters: number): void {
     const isTooMuch = this.#characters + characters > sessionLimits.characters;
     if (isTooMuch || this.#requests >= sessionLimits.requests) {
-      this.close(closeCodes.policy, "too many requests are under way");
+      this.close(closeCodes.policy, "too many requests are in flight");
       return;
     }
     this.#requests += 1;

@@ -28,13 +28,13 @@ export const SOCKETS_MAX = 10_000;
 /** The most live readers of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
 export const LIVE_READERS_MAX = 20_000;
 
-/** The most characters of appends that a tenant has under way, if it is alone. Each character takes several bytes of memory. */
+/** The most characters of appends that a tenant has in flight, if it is alone. Each character takes several bytes of memory. */
 const charactersMax = 8_388_608;
 
 /**
  * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
  * message closes its session. `socket` is much lower, so a wave of new connections closes no open session. All the appends that a
- * tenant may have under way cost less than `message`.
+ * tenant may have in flight cost less than `message`.
  */
 const debtMsMax = { socket: 100, message: 500 };
 

@@ -64,12 +64,12 @@ export class Splitter {
     this.#options = options;
   }
 
-  /** Whether a split is under way, so that the shard must stay awake. */
+  /** Whether a split is in progress, so that the shard must stay awake. */
   get isBusy(): boolean {
     return this.#open !== null || this.#parts.splits.uncleared !== null;
   }
 
-  /** The split that is under way, as this node knows it. Only a leader knows which nodes the split waits for. */
+  /** The split that is in progress, as this node knows it. Only a leader knows which nodes the split waits for. */
   get status(): SplitStatus | null {
     const { splits } = this.#parts;
     const split = this.#open ?? splits.uncleared;
@@ -92,10 +92,10 @@ export class Splitter {
     const { raft, splits } = this.#parts;
     const { role, lastIndex, configuration } = raft.state;
     if (role.name !== "leader") return "not-leader";
-    if (this.isBusy) return "split-under-way";
+    if (this.isBusy) return "split-in-progress";
     const slots = splits.slotsAt(lastIndex);
     if (!maySplit(slots, shardsMax)) return "too-many-shards";
-    if (isJoint(configuration) || configuration.learners.length > 0) return "change-under-way";
+    if (isJoint(configuration) || configuration.learners.length > 0) return "change-in-progress";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
     // The nodes of a cancelled split are abandoned for good, so the next attempt takes the next slot, and with it another name.

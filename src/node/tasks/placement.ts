@@ -65,7 +65,7 @@ export class Placement {
     return this.#raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }
 
-  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is under way. */
+  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is in progress. */
   #isReady(to: NodeId, now: number): boolean {
     const { role, lastIndex } = this.#raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;

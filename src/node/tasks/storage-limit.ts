@@ -13,7 +13,7 @@ import type { Hints } from "./hints.ts";
 
 /** The reserve's share of the storage. */
 const reserveShare = 0.25;
-/** The largest reserve, bytes. It has room for entries under way, and for entries that free storage. */
+/** The largest reserve, bytes. It has room for entries in flight, and for entries that free storage. */
 const reserveBytesMax = 268_435_456;
 
 /** Once a leader has freed this much, its exhausted peers may have room again, bytes. */
@@ -192,7 +192,7 @@ const ballastShare = 1 / 8;
 const ballastBytesMin = 131_072;
 /** Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be 1 MiB. */
 const batchRoomBytes = 2_097_152;
-/** The largest ballast, bytes: as much as a leader can have under way. */
+/** The largest ballast, bytes: as much as a leader can have in flight. */
 const ballastBytesMax = 16_777_216;
 
 /** How often a node without ballast checks whether the platform has room again, ms. */

@@ -168,11 +168,11 @@ export const clusterProblems = {
     status: 409,
     title: "The shard can't do this now",
     description:
-      "A shard makes one split at a time, needs all of its members for it, and can't get smaller than a sixteenth of the cluster. `detail` says what is in the way, and the status shows a split that is under way. Nothing was changed.",
+      "A shard makes one split at a time, needs all of its members for it, and can't get smaller than a sixteenth of the cluster. `detail` says what is in the way, and the status shows a split that is in progress. Nothing was changed.",
   },
-  "members-change-under-way": {
+  "members-change-in-progress": {
     status: 409,
-    title: "Another change of the members is under way",
+    title: "Another change of the members is in progress",
     description:
       "There is one change at a time, and `configuration` shows its progress. It continues by itself: ask again when the cluster's status says `stable`. Removing learners that do not catch up ends their change. No member was changed.",
   },
@@ -321,7 +321,7 @@ export const problemTable = {
     status: 503,
     title: "No leader answered in time",
     description:
-      "No leader answered, or confirmed a linearizable read, within `timeout_ms`. Maybe an election was under way, or a majority of the voters can't be reached. The cluster's status shows which nodes answer. A write did not happen. Try again.",
+      "No leader answered, or confirmed a linearizable read, within `timeout_ms`. Maybe an election was in progress, or a majority of the voters can't be reached. The cluster's status shows which nodes answer. A write did not happen. Try again.",
     retryAfterS: 1,
   },
   unreadable: {
@@ -357,7 +357,7 @@ export const problemTable = {
       "`account_limit.name` is `requests`, `duration`, `rows-read` or `rows-written` of the free plan, or `spending`. `account_limit.until` is its end, ms since the epoch; null for `spending`. An append, or another write to one log, did not happen. A request of several steps, such as a restore or a change of a cluster, may have done some of them. If the limit cuts off a write, the problem is `outcome-unknown`, which has `account_limit` too. See docs/guides/incidents.md.",
     retryAfterS: 60,
   },
-  "upgrade-under-way": {
+  "upgrade-in-progress": {
     status: 503,
     title: "Some nodes don't know this yet",
     description:

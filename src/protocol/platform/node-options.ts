@@ -46,7 +46,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** Whether leadership goes to where most appends enter. */
   readonly followWriters: boolean;
   readonly writers: WriterOptions;
-  /** Requests that a tenant may have under way in one node, if it is alone: see `PermitPool`. */
+  /** Requests that a tenant may have in flight in one node, if it is alone: see `PermitPool`. */
   readonly requestsMax: number;
   /** The most reads among these requests. */
   readonly readersMax: number;

@@ -264,7 +264,7 @@ function post<T>(
 /** Why a node refuses a request, by the status of its answer. Nothing has happened. */
 const refusals: Readonly<Record<number, FailureReason>> = {
   // The node runs an older version, which does not know the request.
-  400: "upgrade-under-way",
+  400: "upgrade-in-progress",
 };
 
 const origin = "https://node";

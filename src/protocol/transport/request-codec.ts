@@ -85,7 +85,7 @@ function toAnswer(answer: Answer): Answer {
 /** A newer node may have reasons that this version does not know. They mean that nothing happened. */
 function toFailure(failure: Failure): Failure {
   const isKnownReason = failureReasons.includes(failure.reason);
-  return isKnownReason ? failure : { ...failure, reason: "upgrade-under-way" };
+  return isKnownReason ? failure : { ...failure, reason: "upgrade-in-progress" };
 }
 
 /** Both ends are this program, at most one version apart, so only one field is checked. */

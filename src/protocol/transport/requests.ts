@@ -306,11 +306,11 @@ export type SplitAnswer =
   | { readonly kind: "split-refused"; readonly reason: SplitRefusal };
 
 export type SplitRefusal =
-  | "split-under-way"
+  | "split-in-progress"
   /** The shard has so few slots that the cluster could get more than 16 shards. */
   | "too-many-shards"
   /** The members are changing. */
-  | "change-under-way"
+  | "change-in-progress"
   /** A member has been silent for long. A split needs all members. */
   | "members-silent"
   /** There is no split at that slot that can still be cancelled. */
@@ -524,7 +524,7 @@ export const failureReasons = [
   "not-leader",
   /** An entry of another leader has replaced the proposal. */
   "superseded",
-  /** Too many bytes are under way, from this tenant or from all tenants together. */
+  /** Too many bytes are in flight, from this tenant or from all tenants together. */
   "busy",
   /** The storage of a member has no room for more records or logs. */
   "storage-full",
@@ -535,7 +535,7 @@ export const failureReasons = [
   /** The platform refuses, because the account has reached a limit. */
   "account-limit",
   /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
-  "upgrade-under-way",
+  "upgrade-in-progress",
   /** The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the node's time. */
   "too-many-requests",
   /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */

@@ -40,7 +40,7 @@ export interface Status {
   readonly isRemoved?: true;
   /** What the node has found wrong with its storage. It takes no part any more. */
   readonly damage?: string;
-  /** Absent: no split is under way. */
+  /** Absent: no split is in progress. */
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
@@ -48,7 +48,7 @@ export interface Status {
   readonly measures?: Measures;
 }
 
-/** A split that is under way. */
+/** A split that is in progress. */
 export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   /**
    * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `bootstrapping`: the logs have moved, and not all new
@@ -90,7 +90,7 @@ export interface HandOver {
   readonly at: number;
 }
 
-/** The work under way in a node. */
+/** The work in progress in a node. */
 export interface LoadStatus {
   readonly requests: number;
   /** Waiting reads. They may belong to `requests`, or to earlier requests. */

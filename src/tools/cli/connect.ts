@@ -40,7 +40,7 @@ const passing: readonly Problem["kind"][] = [
   "no-leader",
   "archive-unavailable",
   "members-silent",
-  "upgrade-under-way",
+  "upgrade-in-progress",
   "unavailable",
   "outcome-unknown",
   "too-many-requests",

@@ -44,7 +44,7 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "cluster-incomplete": "Run the same command again.",
   "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",
   "no-leader": "`timberline status` shows why.",
-  "upgrade-under-way":
+  "upgrade-in-progress":
     "`timberline status` shows them. If a node is down, bring it back or replace it first.",
 };
 

@@ -21,7 +21,7 @@ export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<
   for (;;) {
     const { status, text } = await attempt(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
     if (status >= 200 && status < 300) return (text === "" ? undefined : JSON.parse(text)) as T;
-    // 408: the body was late. 429: too much is under way.
+    // 408: the body was late. 429: too much is in flight.
     const isRefused = status >= 400 && status < 500 && status !== 408 && status !== 429;
     if (isRefused || performance.now() > deadline)
       throw new Error(problemIn(text) ?? `${url.pathname}: ${status} ${text}`);

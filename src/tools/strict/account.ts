@@ -98,7 +98,7 @@ class Account {
 /** The Worker and all objects of a local process share this module. */
 export const account = new Account();
 
-/** The work of an object that is under way. The object is billed as long as it has any work. */
+/** The work of an object that is in progress. The object is billed as long as it has any work. */
 export class Activity {
   readonly #work = new Set<unknown>();
   #isOver = false;

@@ -74,7 +74,7 @@ class Instance<E extends object> {
   readonly #activity = new Activity();
   readonly #caller: Caller<E>;
   readonly #object: DurableObject<unknown>;
-  /** For each event under way: a function that makes the event fail. */
+  /** For each event in progress: a function that makes the event fail. */
   readonly #events = new Set<(error: Error) => void>();
   #successor: Instance<E> | null = null;
   #hasWritten = false;

@@ -8,7 +8,7 @@ export interface Billed {
   readonly rowsRead: number;
   /** This includes index rows, and each alarm that was set. */
   readonly rowsWritten: number;
-  /** Seconds in which an object had an event, a call or a timer under way, summed over all objects. */
+  /** Seconds in which an object had an event, a call or a timer in progress, summed over all objects. */
   readonly activeS: number;
 }
 

@@ -78,7 +78,7 @@ export class ProviderKeys {
   /** Renews the keys, or waits up to `fetchMs` while another request renews them. */
   async #renewed(): Promise<void> {
     await this.#renew();
-    while (this.#isUnderWay()) await this.#around.sleep(keyTimes.lookMs);
+    while (this.#isFetching()) await this.#around.sleep(keyTimes.lookMs);
   }
 
   /** Fetches the keys if a fetch is due. If it fails, the known keys stay. */
@@ -99,14 +99,14 @@ export class ProviderKeys {
     }
   }
 
-  #isUnderWay(): boolean {
+  #isFetching(): boolean {
     return !this.#last.hasEnded && this.#around.now() < this.#last.since + keyTimes.fetchMs;
   }
 
   /** An attempt that has not ended within `fetchMs` is ignored: its request is gone. */
   #isDue(): boolean {
     const { since, hasEnded } = this.#last;
-    if (!hasEnded) return !this.#isUnderWay();
+    if (!hasEnded) return !this.#isFetching();
     const againMs = this.#keys === null ? keyTimes.firstAgainMs : keyTimes.againMs;
     return this.#around.now() >= since + againMs;
   }

@@ -81,7 +81,7 @@ test("leaders that crash one after the other are no good health", async () => {
 });
 
 test("another node is made the leader", async () => {
-  // An election may be under way, and any node may win it. An append waits for its end.
+  // An election may be in progress, and any node may win it. An append waits for its end.
   await client.log("a").append({ data: "one" });
   const { leader } = await cluster.status();
   const next = leader === 1 ? 2 : 1;

@@ -54,37 +54,37 @@ export class SessionWriter {
   /** Works until all is answered, something fails, or it is time to leave. */
   async #connect(url: string): Promise<void> {
     const wire = new Wire(url, sessionPath(this.#plan.log.name)).closeOn(this.#scene.over);
-    const underWay: Numbered[] = [];
-    await this.#talk(wire, underWay);
+    const inFlight: Numbered[] = [];
+    await this.#talk(wire, inFlight);
     wire.close();
-    const [first] = underWay;
+    const [first] = inFlight;
     this.#scene.say(
-      () => `${this.#plan.name}: disconnected, ${underWay.length} under way from ${first?.seq} on`,
+      () => `${this.#plan.name}: disconnected, ${inFlight.length} in flight from ${first?.seq} on`,
     );
-    for (const { append } of underWay) this.#scene.answered(append, { kind: "unknown", why: "no answer" });
-    this.#keep([...underWay, ...this.#again]);
+    for (const { append } of inFlight) this.#scene.answered(append, { kind: "unknown", why: "no answer" });
+    this.#keep([...inFlight, ...this.#again]);
   }
 
-  async #talk(wire: Wire, underWay: Numbered[]): Promise<void> {
+  async #talk(wire: Wire, inFlight: Numbered[]): Promise<void> {
     const { leavesAfterMax } = this.#plan;
     let left = leavesAfterMax === null ? Number.POSITIVE_INFINITY : this.#random.between(1, leavesAfterMax);
     for await (const said of wire.messages()) {
       if (said.kind === "appended" || said.kind === "error") {
         left -= 1;
-        if (!this.#answered(said, underWay) || left === 0) return;
+        if (!this.#answered(said, inFlight) || left === 0) return;
       } else if (said.kind !== "welcome") continue;
-      await this.#fill(wire, underWay);
-      if (underWay.length === 0) return;
+      await this.#fill(wire, inFlight);
+      if (inFlight.length === 0) return;
     }
   }
 
-  async #fill(wire: Wire, underWay: Numbered[]): Promise<void> {
-    while (underWay.length < this.#plan.window) {
+  async #fill(wire: Wire, inFlight: Numbered[]): Promise<void> {
+    while (inFlight.length < this.#plan.window) {
       const next = this.#again.shift() ?? this.#draw();
       if (next === null) return;
       const thinkMs = this.#random.between(0, this.#plan.thinkMsMax);
       await this.#scene.pause(next.append.sentMs === null ? thinkMs : Math.min(thinkMs, againMsMax));
-      underWay.push(next);
+      inFlight.push(next);
       this.#scene.sent(next.append);
       wire.say(this.#messageOf(next));
     }
@@ -105,8 +105,8 @@ export class SessionWriter {
   }
 
   /** Answers come in the order of requests. False: a producer must start again with the first open batch, or the log has moved. */
-  #answered(said: Said, underWay: Numbered[]): boolean {
-    const sent = underWay.shift();
+  #answered(said: Said, inFlight: Numbered[]): boolean {
+    const sent = inFlight.shift();
     if (sent === undefined) throw new Error("an answer to nothing");
     const answer =
       said.kind === "appended"

@@ -14,7 +14,7 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
     try {
       const response = await fetch(url, { ...init, signal: scene.patience() });
       const answer = { status: response.status, text: await response.text() };
-      // 408: the body was late. 429: too much is under way.
+      // 408: the body was late. 429: too much is in flight.
       const isOpen = answer.status >= 500 || answer.status === 408 || answer.status === 429;
       if (!isOpen && !isMisdated(scene, answer)) return answer;
     } catch (error) {

@@ -19,13 +19,13 @@ export interface WriterPlan {
   readonly recordsMax: number;
   /** Characters of a record, at most. Now and then one is large. */
   readonly charactersMax: number;
-  /** Appends that a session has under way. */
+  /** Appends that a session has in flight. */
   readonly window: number;
   /** Whether it has a producer: it sends batches without an answer again, and they are stored once. */
   readonly isProducer: boolean;
   /** Probability that a producer begins a new epoch on a new connection, and abandons batches without an answer. */
   readonly newEpoch: number;
-  /** The most answers after which a session is left, with batches under way; null: never. */
+  /** The most answers after which a session is left, with batches in flight; null: never. */
   readonly leavesAfterMax: number | null;
   /** Probability that a batch has a condition that can't hold. */
   readonly doomed: number;

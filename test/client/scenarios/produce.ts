@@ -3,7 +3,7 @@ import { clientOf, crashLeader, expectEqual, type Setting } from "./scenario.ts"
 
 const count = 10_000;
 
-/** The leader crashes five times while a producer has many batches under way: each record is there once, in order. */
+/** The leader crashes five times while a producer has many batches in flight: each record is there once, in order. */
 export async function producesWhileLeadersCrash(setting: Setting): Promise<void> {
   const log = clientOf(setting).log("scenario-producer");
   await log.create();

@@ -14,7 +14,7 @@ import { TestNode } from "./harness/node.ts";
 // The program of these tests is a later one, which has added a format.
 vi.mock("../../../src/core/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
 
-const refused = ["upgrade-under-way"];
+const refused = ["upgrade-in-progress"];
 
 /** Node 1 leads, and has heard from all, but nodes of `old` know only the first format. */
 function led(old: readonly NodeId[], size = 3, voters = size) {

@@ -248,21 +248,21 @@ describe("a change is refused", () => {
     expect(leader.change({ add: [4] })).toMatchObject({ term: 1 });
   });
 
-  test("while another is under way: not committed, learning, or joint", () => {
+  test("while another is in progress: not committed, learning, or joint", () => {
     const { cluster, leader } = led(5, 3);
     cluster.cut(1, 4);
     leader.change({ add: [4] });
-    expect(leader.change({ add: [5] })).toBe("change-under-way");
-    expect(leader.change({ remove: [4] })).toBe("change-under-way");
+    expect(leader.change({ add: [5] })).toBe("change-in-progress");
+    expect(leader.change({ remove: [4] })).toBe("change-in-progress");
     cluster.run();
-    expect(leader.change({ add: [5] })).toBe("change-under-way");
-    expect(leader.change({ remove: [3] })).toBe("change-under-way");
+    expect(leader.change({ add: [5] })).toBe("change-in-progress");
+    expect(leader.change({ remove: [3] })).toBe("change-in-progress");
     cluster.heal();
     cluster.partition([1, 4], [2], [3]);
     cluster.heartbeat(leader);
     cluster.heartbeat(leader);
     expect(leader.state.configuration.outgoing).toEqual([1, 2, 3]);
-    expect(leader.change({ remove: [3] })).toBe("change-under-way");
+    expect(leader.change({ remove: [3] })).toBe("change-in-progress");
   });
 
   test("when it expects another configuration than the one in force", () => {

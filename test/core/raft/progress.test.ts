@@ -74,7 +74,7 @@ test.each([true, false])(
 
 describe("a snapshot whose chunks arrive out of order", () => {
   const patienceMs = 100;
-  /** A peer that has all up to entry 4, and to which chunks up to entry 8 are under way. */
+  /** A peer that has all up to entry 4, and to which chunks up to entry 8 are in flight. */
   const sending = (): Progress => {
     const peer = createProgress(toIndex(1), 0);
     beginSnapshot(peer, toIndex(4), 0);

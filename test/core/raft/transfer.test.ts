@@ -62,7 +62,7 @@ describe("leadership goes to a follower that is asked for", () => {
   });
 });
 
-describe("a transfer under way", () => {
+describe("a transfer in progress", () => {
   test("refuses proposals, so that the target can catch up, until it is abandoned", () => {
     const { cluster, leader } = led();
     cluster.cut(1, 3);

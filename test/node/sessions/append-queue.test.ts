@@ -126,7 +126,7 @@ describe("the appends to one log", () => {
     expect(node.asked).toEqual([[1], [1, 1], [1, 1]]);
   });
 
-  test("that come while others are under way go together when those are answered", async () => {
+  test("that come while others are in flight go together when those are answered", async () => {
     for (const count of [1, 2, 3]) append(count);
     expect(node.asked).toEqual([[1]]);
     await node.answer(done(1));

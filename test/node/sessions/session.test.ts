@@ -434,7 +434,7 @@ describe("a token", () => {
   });
 });
 
-test("sessions have no more under way together than their node may have, and are told so", async () => {
+test("sessions have no more in flight together than their node may have, and are told so", async () => {
   const waiting: ((answer: Answer) => void)[] = [];
   scene.instead = () => new Promise((resolve) => waiting.push(resolve));
   const large = (at: number): string =>
@@ -488,7 +488,7 @@ describe("a session is ended", () => {
     expect(await ended(large)).toBeUndefined();
   });
 
-  test("by more requests under way than it may have", async () => {
+  test("by more requests in flight than it may have", async () => {
     scene.instead = () => new Promise(() => {});
     const request = (_: unknown, id: number): string => JSON.stringify(append(id, { log: `log-${id}` }));
     expect(await ended(...Array.from({ length: sessionLimits.requests }, request))).toBeUndefined();
@@ -496,7 +496,7 @@ describe("a session is ended", () => {
     expect(scene.asked).toHaveLength(sessionLimits.requests);
   });
 
-  test("by more characters under way than it may have", async () => {
+  test("by more characters in flight than it may have", async () => {
     scene.instead = () => new Promise(() => {});
     const data = "x".repeat(1_000_000);
     const large = JSON.stringify(append(0, { records: [{ data }] }));

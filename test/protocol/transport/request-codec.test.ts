@@ -34,9 +34,9 @@ describe("a call and its reply", () => {
     expect(reply).toMatchObject({ answer, members, arrivedAt: 5, shards: 8 });
   });
 
-  test("of a later version with an unknown failure say that an upgrade is under way", () => {
+  test("of a later version with an unknown failure say that an upgrade is in progress", () => {
     const later = { kind: "failure", reason: "later", leader: 2 };
-    const known = { ...later, reason: "upgrade-under-way" };
+    const known = { ...later, reason: "upgrade-in-progress" };
     const append = { kind: "commands", commands: [createCommand("a")] } as const;
     expect(decodeReply(append, pack([later, null, 5])).answer).toEqual(known);
     const each = pack([{ kind: "outcomes", answers: [later] }, null, 5]);

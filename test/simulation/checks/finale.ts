@@ -64,7 +64,7 @@ export class Finale {
     for (const machine of this.#ground.machines) machine.heal();
   }
 
-  /** A change of members that is still under way could remove the very nodes that will be left. */
+  /** A change of members that is still in progress could remove the very nodes that will be left. */
   #letRequestsEnd(): void {
     const { scheduler, plan } = this.#ground.world;
     const end = scheduler.now + plan.clients.timeoutMsMax * 2;
@@ -238,8 +238,8 @@ export class Finale {
   }
 
   /**
-   * No change is under way; every member holds the same log, on disk, and knows all of it as committed; and no node
-   * counts anything as under way.
+   * No change is in progress; every member holds the same log, on disk, and knows all of it as committed; and no node
+   * counts anything as in flight.
    */
   #isSettled(): boolean {
     const { world } = this.#ground;
@@ -268,7 +268,7 @@ export class Finale {
   #hearSoon(): void {
     const { world, histories } = this.#ground;
     const { scheduler, plan } = world;
-    // Until all old records are archived, there is always something under way.
+    // Until all old records are archived, there is always something in progress.
     const patienceMs = timeoutsMax * plan.options.electionTimeoutMs + this.#archivingMs();
     let isCalm = false;
     scheduler.after(plan.network.timeoutMs + 2 * plan.options.heartbeatMs, () => {
@@ -330,8 +330,8 @@ function isAtRest({ load }: Status): boolean {
 function describe(status: Status | null): string {
   if (status === null) return "has no memory";
   const { role, currentTerm, commitIndex, lastIndex, load } = status;
-  const underWay = Object.values(load).join("/");
-  return `${role} term ${currentTerm} commit ${commitIndex} last ${lastIndex} under way ${underWay}`;
+  const inFlight = Object.values(load).join("/");
+  return `${role} term ${currentTerm} commit ${commitIndex} last ${lastIndex} in flight ${inFlight}`;
 }
 
 /** The configuration that follows once the learners have caught up. */

@@ -16,7 +16,7 @@ interface Bound {
 /** A follower that is probed has to answer first, at worst. */
 const toldBound: Bound = { trips: 3, syncs: 4 };
 
-/** The follower asks its leader, which may have another read round under way. */
+/** The follower asks its leader, which may have another read round in progress. */
 const askedBound: Bound = { trips: 6, syncs: 6 };
 
 const roundsJudged = 2;
@@ -52,7 +52,7 @@ export class WaitingReaders {
     this.#until = until;
   }
 
-  /** `settled` gives the members once they hold the same log and nothing is under way. */
+  /** `settled` gives the members once they hold the same log and nothing is in progress. */
   run(settled: () => readonly Machine[]): void {
     let judged = 0;
     for (let round = 0; judged < roundsJudged; round++) {

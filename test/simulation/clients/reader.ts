@@ -16,7 +16,7 @@ import { recordsIn } from "./payload.ts";
 /** An index that no node has. A read that names it must be linearizable. */
 const unreached = 2 ** 40;
 
-/** A query under way, and what it must see. */
+/** A query in flight, and what it must see. */
 interface Inquiry {
   readonly request: QueryRequest;
   readonly invoked: number;

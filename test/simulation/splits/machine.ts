@@ -212,7 +212,7 @@ export class Machine implements Host {
       node.request(request, timeoutMs, mayForward, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
-        if (this.#haunting.isUnderWay) this.#wire.oracle.committed(this, readable ?? 0);
+        if (this.#haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
         this.#checks.push(() => check(answer, readable));
         this.#leave(() => {
           this.#wire.oracle.left(this, answer);
@@ -262,7 +262,7 @@ export class Machine implements Host {
 
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance, where it could write.
-    if (this.#haunting.isUnderWay) this.after(0, done);
+    if (this.#haunting.isActive) this.after(0, done);
     else this.#gate.sync(done);
   }
 
@@ -273,7 +273,7 @@ export class Machine implements Host {
   }
 
   wakeAt(at: number): void {
-    if (!this.#haunting.isUnderWay) this.#nodeAlarm.ensure(at, this.now());
+    if (!this.#haunting.isActive) this.#nodeAlarm.ensure(at, this.now());
   }
 
   /** Runs one event in the node, which is made from storage if need be, and then the checks. Nothing happens while it is down. */
@@ -305,9 +305,9 @@ export class Machine implements Host {
     }
   }
 
-  /** An old instance has no writes under way, so its messages leave at once. */
+  /** An old instance has no writes in flight, so its messages leave at once. */
   #leave(effect: () => void): void {
-    if (this.#haunting.isUnderWay) effect();
+    if (this.#haunting.isActive) effect();
     else this.#gate.leave(effect);
   }
 
@@ -357,7 +357,7 @@ export class Machine implements Host {
 
   /** Runs a later step, unless the instance that is at work is gone by then. */
   #wayBack(): (input: (node: Node) => void) => void {
-    const instance = (this.#haunting.isUnderWay ? this.#haunting.instance : null) ?? this.#instance;
+    const instance = (this.#haunting.isActive ? this.#haunting.instance : null) ?? this.#instance;
     return (input) => this.#stepOf(instance, input);
   }
 

@@ -32,7 +32,7 @@ export class Haunting {
   readonly #world: Surroundings;
   #ghost: Ghost | null = null;
   /** The step at hand is the ghost's. */
-  isUnderWay = false;
+  isActive = false;
 
   constructor(world: Surroundings) {
     this.#world = world;
@@ -48,7 +48,7 @@ export class Haunting {
     const bound = new Map<PropertyKey, unknown>();
     return new Proxy(storage, {
       get: (_, key) => {
-        if (this.isUnderWay) return this.#ofGhost(key);
+        if (this.isActive) return this.#ofGhost(key);
         const known = bound.get(key);
         if (known !== undefined) return known;
         const value: unknown = Reflect.get(storage, key, storage);
@@ -76,7 +76,7 @@ export class Haunting {
 
   /** Whether the ghost has made new entries in the present step. It writes them behind its messages, and finds out then. */
   get hasUnwritten(): boolean {
-    const ghost = this.isUnderWay ? this.#ghost : null;
+    const ghost = this.isActive ? this.#ghost : null;
     return ghost !== null && (ghost.node.status()?.lastIndex ?? 0) > ghost.lastIndex;
   }
 
@@ -99,7 +99,7 @@ export class Haunting {
     }
     // The new instance of a sleeping leader goes on in the same term, so answers to that instance may contradict the old one.
     const mayBeContradicted = stale !== null && node.status()?.asleep === true;
-    this.isUnderWay = true;
+    this.isActive = true;
     try {
       input(node);
     } catch (error) {
@@ -108,7 +108,7 @@ export class Haunting {
       this.#world.coverage.count("reached: a superseded object found out");
       this.end();
     } finally {
-      this.isUnderWay = false;
+      this.isActive = false;
     }
   }
 }

@@ -96,7 +96,7 @@ export class Machine implements Host {
 
   /** Whether the present step is that of an old instance that still reads its storage. */
   get isStale(): boolean {
-    return this.#haunting.isUnderWay && this.#haunting.staleTerm !== null;
+    return this.#haunting.isActive && this.#haunting.staleTerm !== null;
   }
 
   /** Whether the present step is that of an old instance that is about to write new entries. */
@@ -141,7 +141,7 @@ export class Machine implements Host {
   /** Half of a snapshot can't be read. */
   #readableIn(node: Node): number {
     const commitIndex = node.status()?.commitIndex ?? 0;
-    const { snapshot } = (this.#haunting.isUnderWay ? this.storage.load() : null) ?? this.storage.written;
+    const { snapshot } = (this.#haunting.isActive ? this.storage.load() : null) ?? this.storage.written;
     return commitIndex < snapshot.readableIndex ? 0 : commitIndex;
   }
 
@@ -210,7 +210,7 @@ export class Machine implements Host {
 
   /** The instance whose step this is. Its timers and the answers to its calls come back to it. */
   get #instanceAtWork(): number {
-    return (this.#haunting.isUnderWay ? this.#haunting.instance : null) ?? this.instance;
+    return (this.#haunting.isActive ? this.#haunting.instance : null) ?? this.instance;
   }
 
   /** For calls of the present instance to the archive. */
@@ -237,7 +237,7 @@ export class Machine implements Host {
 
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance, where it could write.
-    if (this.#haunting.isUnderWay) this.after(0, done);
+    if (this.#haunting.isActive) this.after(0, done);
     else this.#gate.sync(done);
   }
 
@@ -255,7 +255,7 @@ export class Machine implements Host {
   }
 
   wakeAt(at: number): void {
-    if (this.#haunting.isUnderWay) return;
+    if (this.#haunting.isActive) return;
     if (this.#sleepsWithout.length === 0) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
     this.#nodeAlarm.ensure(at, this.now());
@@ -263,7 +263,7 @@ export class Machine implements Host {
 
   /** The members that this node may probe in its sleep. */
   get #sleepsWithout(): readonly NodeId[] {
-    return this.#haunting.isUnderWay ? [] : (this.storage.written.sleepState?.absent ?? []);
+    return this.#haunting.isActive ? [] : (this.storage.written.sleepState?.absent ?? []);
   }
 
   #fire(): void {
@@ -288,9 +288,9 @@ export class Machine implements Host {
     this.#gate.crash();
   }
 
-  /** A ghost has no writes under way, so its messages leave at once. */
+  /** A ghost has no writes in flight, so its messages leave at once. */
   #leave(effect: () => void): void {
-    if (this.#haunting.isUnderWay) effect();
+    if (this.#haunting.isActive) effect();
     else this.#gate.leave(effect);
   }
 

@@ -107,7 +107,7 @@ async function appendLive(
     return total;
   } catch (error) {
     const appended = total === nothing ? "Appended nothing" : `Appended ${rangeOf(total)}`;
-    // Batches go one after the other, so none is under way when the input ends. But the last batch may have failed.
+    // Batches go one after the other, so none is in flight when the input ends. But the last batch may have failed.
     if (error === stop.signal.reason) throw new Failure(`Interrupted. ${appended}.`, exitCodes.interrupted);
     if (total !== nothing) say(`${appended}. The rest failed:`);
     throw error;

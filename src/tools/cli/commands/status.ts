@@ -51,7 +51,7 @@ export const status = command({
   },
 });
 
-/** A text, followed by the splits that are under way in these shards. */
+/** A text, followed by the splits that are in progress in these shards. */
 export const withSplits = (text: string, shards: readonly ShardSummary[]): string =>
   [text, ...progressIn(shards)].join("\n\n");
 

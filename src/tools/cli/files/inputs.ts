@@ -67,7 +67,7 @@ export async function countRecords(files: readonly Input[], format: InputFormat)
  */
 const endDelayMs = 100;
 
-/** The bytes of an input. What a pipe brings while a batch is under way is gathered for the next batch. */
+/** The bytes of an input. What a pipe brings while a batch is in flight is gathered for the next batch. */
 function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
   if (input.isFile) return createReadStream(input.name);
   const gathering = new PassThrough({ highWaterMark: BATCH_BYTES_MAX });

@@ -15,7 +15,7 @@ export const configurationOutput = z
     state: z
       .enum(["stable", "learning", "joint"])
       .describe(
-        "`stable`: no change is under way; `learning`: new members receive the log; `joint`: the old and the new voters decide together.",
+        "`stable`: no change is in progress; `learning`: new members receive the log; `joint`: the old and the new voters decide together.",
       ),
     voters: ids.describe("Voters elect the leader and commit entries. While `joint`, the new voters."),
     outgoing: ids.describe("While `joint`: the old voters. A majority of them is needed too."),

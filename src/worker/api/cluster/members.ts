@@ -51,7 +51,7 @@ export const membersOutput = z
 const problems = [
   "shard-not-found",
   "node-not-found",
-  "members-change-under-way",
+  "members-change-in-progress",
   "stale-configuration",
   "cluster-size",
   "cluster-incomplete",
@@ -163,8 +163,8 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
   switch (refused.reason) {
     case "not-ready":
       return new Problem("unavailable", "The leader has only just begun its term, or woken up.");
-    case "change-under-way":
-      return new Problem("members-change-under-way", "Another change of the members is under way.", {
+    case "change-in-progress":
+      return new Problem("members-change-in-progress", "Another change of the members is in progress.", {
         members: { configuration },
       });
     case "used-id":

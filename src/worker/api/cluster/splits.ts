@@ -48,9 +48,9 @@ export const cancelSplit = route({
 });
 
 const refusals: Readonly<Record<SplitRefusal, string>> = {
-  "split-under-way": "The shard's last split is not complete yet.",
+  "split-in-progress": "The shard's last split is not complete yet.",
   "too-many-shards": `The shard is as small as a shard can be: a cluster has at most ${shardsMax} equal ones.`,
-  "change-under-way": "The members of the shard are changing.",
+  "change-in-progress": "The members of the shard are changing.",
   "members-silent":
     "A member of the shard does not answer, and a split needs all. Replace that member first.",
   "no-such-split": "The shard has no such split that can still be cancelled.",
@@ -83,7 +83,7 @@ export const growthOutput = z.object({
         .describe("The nodes of the new shard that the leader waits for."),
     })
     .optional()
-    .describe("Only while a split is under way."),
+    .describe("Only while a split is in progress."),
   overload: z
     .object({
       threshold: z

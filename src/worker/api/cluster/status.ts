@@ -186,7 +186,7 @@ export const memberFacts = {
     ({ own }) => own?.counters,
   ),
 
-  requests: fact(z.int(), "Requests under way in it.", ({ own }) => own?.load.requests),
+  requests: fact(z.int(), "Requests in flight in it.", ({ own }) => own?.load.requests),
   waiting_readers: fact(
     z.int(),
     "Reads that wait in it: for a majority, a commit, or the next record.",

@@ -58,7 +58,7 @@ const tenantOutput = z
     activity: z
       .object({
         work_ms: count("The estimated processor time of its work since the nodes last started."),
-        requests: count("Its requests under way."),
+        requests: count("Its requests in flight."),
         waiting: count("Its work that waits because it has used its quota of a node's time."),
         sockets: count("Its WebSockets and event streams."),
       })

@@ -29,13 +29,13 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
 
   // The busiest tenants.
   counter("tenant_work_seconds", "Estimated processor time of a tenant's work", byTenant("workMs", 1000)),
-  gauge("tenant_requests", "A tenant's requests under way.", byTenant("requests")),
+  gauge("tenant_requests", "A tenant's requests in flight.", byTenant("requests")),
   gauge(
     "tenant_waiting",
     "Work that waits because its tenant has used its quota of the time.",
     byTenant("waiting"),
   ),
-  gauge("tenant_queued_bytes", "Bytes of a tenant's requests under way.", byTenant("queuedBytes")),
+  gauge("tenant_queued_bytes", "Bytes of a tenant's requests in flight.", byTenant("queuedBytes")),
   gauge("tenant_sockets", "A tenant's WebSockets and event streams.", byTenant("sockets")),
 
   // Storage.

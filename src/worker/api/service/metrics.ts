@@ -125,7 +125,7 @@ const countMetrics = [gauge<number>("shards", "The shards of the cluster.", (cou
 const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
   gauge(
     "split_step_seconds",
-    "The time since the last step of a split that is under way.",
+    "The time since the last step of a split that is in progress.",
     ({ split }) => split && [{ labels: { into: split.into, step: split.step }, value: split.step_ms / 1000 }],
   ),
   gauge(

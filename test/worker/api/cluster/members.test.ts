@@ -92,11 +92,11 @@ describe("while new members catch up", () => {
   });
 
   test("another change is refused", async () => {
-    const underWay = problem(409, "members-change-under-way", {
+    const inProgress = problem(409, "members-change-in-progress", {
       configuration: { state: "learning", learners: [4] },
     });
-    expect(await change({ add: [{ region: "me" }] })).toMatchObject(underWay);
-    expect(await remove(2)).toMatchObject(underWay);
+    expect(await change({ add: [{ region: "me" }] })).toMatchObject(inProgress);
+    expect(await remove(2)).toMatchObject(inProgress);
   });
 
   test("the removal of the new ones ends it", async () => {
@@ -142,8 +142,10 @@ describe("a change that does not come about", () => {
   });
 
   test("leaves nodes that the next one takes, if it has the same location for them", async () => {
-    api.nodes.membership.refusals.push(null, "change-under-way");
-    expect(await change({ add: [{ region: "oc" }] })).toMatchObject(problem(409, "members-change-under-way"));
+    api.nodes.membership.refusals.push(null, "change-in-progress");
+    expect(await change({ add: [{ region: "oc" }] })).toMatchObject(
+      problem(409, "members-change-in-progress"),
+    );
     expect(await members()).toEqual([1, 2, 3]);
     const added = await change({ add: [{ region: "me" }, { region: "me" }] });
     expect(added.json.added).toEqual([5, 6]);

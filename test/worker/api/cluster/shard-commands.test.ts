@@ -39,7 +39,7 @@ test("`members move` replaces a region in all shards, and a second run does what
   const api = await fourShards();
   const program = await programFor(api);
   for (const shard of ["main", "main~4", "main~8", "main~c"]) api.nodes.down.add(`${shard}/3`);
-  api.nodes.membership.refusals.push("change-under-way");
+  api.nodes.membership.refusals.push("change-in-progress");
   const first = await program.run("members", "move", "weur", "eeur");
   expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining("Run the same command again") });
   expect(first.stdout.match(/^Shard \w: The voters are 1, 2, 4 now/gm)).toHaveLength(3);
