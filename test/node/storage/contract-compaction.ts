@@ -245,8 +245,8 @@ export function compactionContract(withStorage: WithStorage): void {
     (rowsMax) =>
       withStorage((storage) => {
         const value = Uint8Array.of(1);
-        const metadata: Command = { kind: "metadata", name: "a", key: "k", value, expectedVersion: null };
-        run(begun(storage), [create, appendTo("a"), metadata, appendTo("a"), remove, create, appendTo("a")]);
+        const setKey: Command = { kind: "metadata", name: "a", key: "k", value, expectedVersion: null };
+        run(begun(storage), [create, appendTo("a"), setKey, appendTo("a"), remove, create, appendTo("a")]);
         const rows = storage.entries(toIndex(2), toIndex(7), 10_000);
         storage.write(persist({ truncateFrom: toIndex(1) }));
         const metadata = { term: 1, readableIndex: toIndex(6) };
