@@ -53,7 +53,9 @@ const setupFiles = ["test/simulation/fatal-invariants.ts", "test/suite/propertie
 
 /** The files of a project that run in this mode: see `test/suite/sets.ts`. */
 const filesIn = (mode: string, patterns: readonly string[], exclude: readonly string[] = []): string[] =>
-  globSync(patterns, { cwd: import.meta.dirname, exclude }).filter((file) => runsIn(mode, file));
+  globSync(patterns, { cwd: import.meta.dirname, exclude: [...exclude, "test/node_modules"] }).filter(
+    (file) => runsIn(mode, file),
+  );
 
 /**
  * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real

@@ -14,7 +14,9 @@ buildDashboard();
 
 const projects = [
   "tsconfig.json",
-  ...globSync("{site,site/simulation,{src,scripts,examples,test}/**}/tsconfig.json").sort(),
+  ...globSync("{site,site/simulation,{src,scripts,examples,test}/**}/tsconfig.json", {
+    exclude: ["**/node_modules"],
+  }).sort(),
 ].map((path) => {
   const shown = execFileSync("tsc", ["-p", path, "--showConfig"], { encoding: "utf8" });
   const { compilerOptions, files }: { compilerOptions: object; files: string[] } = JSON.parse(shown);

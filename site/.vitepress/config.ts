@@ -22,6 +22,15 @@ export default defineConfig({
   cacheDir: "../node_modules/.vitepress",
   markdown: { config: readmeLinks },
   vite: {
+    plugins: [
+      {
+        // Vite would look for VitePress's dependencies in `srcDir`, and warn that they are missing. They work without being bundled first.
+        name: "packages-of-the-site",
+        configResolved({ optimizeDeps }) {
+          optimizeDeps.include = optimizeDeps.include?.filter((name) => !name.startsWith("vitepress >"));
+        },
+      },
+    ],
     esbuild: {
       // For the simulation. A string keeps VitePress's older esbuild from reading tsconfig.json, whose target it does not know.
       tsconfigRaw: JSON.stringify({ compilerOptions: { jsx: "react-jsx", jsxImportSource: "preact" } }),

@@ -1,6 +1,6 @@
 /** Makes requests for all operations of the OpenAPI document, so that a new route or parameter is covered by itself. */
 import { SignJWT } from "jose";
-import { script } from "#dashboard";
+import { script } from "../../dist/dashboard/files.js";
 import { pack } from "../../src/core/log/packed.ts";
 
 type Texts = Readonly<Record<string, string>>;

@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +19,8 @@ export interface DocsSite {
 export async function startDocsSite(): Promise<DocsSite> {
   const outDir = await mkdtemp(join(tmpdir(), "timberline-site-"));
   const cwd = join(import.meta.dirname, "../..");
-  await promisify(execFile)("vitepress", ["build", "site", "--outDir", outDir], {
+  const vitepress = createRequire(join(cwd, "site/")).resolve("vitepress/package.json");
+  await promisify(execFile)(join(vitepress, "../../.bin/vitepress"), ["build", "site", "--outDir", outDir], {
     cwd,
     // Vitest sets it to "test", and Vite would then build for development.
     env: { ...process.env, NODE_ENV: "production" },

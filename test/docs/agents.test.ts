@@ -68,7 +68,10 @@ beforeAll(async () => {
   const { outputFiles } = await build({
     ...{ entryPoints: [join(directory, "entry.js")], bundle: true, write: false, format: "esm" },
     ...{ target: "es2024", conditions: ["workerd"], external: ["cloudflare:*", "node:*", "path", "os"] },
-    ...{ nodePaths: [join(root, "node_modules")], alias: { timberline: join(root, "src/index.ts") } },
+    ...{
+      nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
+      alias: { timberline: join(root, "src/index.ts") },
+    },
   });
   runtime = await startRuntime({
     ...{ name: "agents", script: outputFiles[0]?.text ?? "", compatibilityDate, data: directory, port: 0 },

@@ -3,7 +3,10 @@ import { expect, test } from "vitest";
 import { runsIn } from "./sets.ts";
 
 test("each file is either fast or slow, and runs if no set is named", () => {
-  for (const file of [...globSync("test/**/*.test.ts"), "test/new-folder/new.test.ts"]) {
+  for (const file of [
+    ...globSync("test/**/*.test.ts", { exclude: ["test/node_modules"] }),
+    "test/new-folder/new.test.ts",
+  ]) {
     expect(runsIn("fast", file), file).not.toBe(runsIn("slow", file));
     expect(runsIn("test", file), file).toBe(true);
   }

@@ -23,7 +23,7 @@ export async function buildGuides(directory: string, clusterUrl: string): Promis
         "timberline/ai": `${root}/src/client/ai/index.ts`,
         "timberline/client": `${root}/src/client/index.ts`,
       },
-      nodePaths: [join(root, "node_modules")],
+      nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
     });
   const server = `
     import { chats } from "./token-streams/chats.ts";

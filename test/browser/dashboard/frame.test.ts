@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { sign } from "hono/jwt";
 import { expect, test } from "vitest";
-import { files, script } from "#dashboard";
+import { files, script } from "../../../dist/dashboard/files.js";
 import { Timberline } from "../../../src/client/index.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { JWT_SECRET } from "../admin.ts";

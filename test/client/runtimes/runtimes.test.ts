@@ -1,4 +1,5 @@
 import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, it } from "vitest";
@@ -12,7 +13,8 @@ import { useRuntime } from "./in-process.ts";
 /** Less than that of a test, so that the output of a scenario that hangs is shown, ms. */
 const timeoutMs = 110_000;
 const names = Object.keys(scenarios);
-const tool = (name: string): string => join(import.meta.dirname, "../../../node_modules/.bin", name);
+const tool = (name: string): string =>
+  join(createRequire(import.meta.url).resolve(`${name}/package.json`), "../../.bin", name);
 
 describe.each([
   { runtime: "Node", command: ["node"] },

@@ -1,6 +1,6 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Mutant } from "./mutant.ts";
 
@@ -21,7 +21,9 @@ export class MutatedCopy {
   readonly directory = mkdtempSync(join(tmpdir(), "timberline-mutants-"));
 
   constructor(parts = simulated) {
-    for (const part of parts) cpSync(join(root, part), join(this.directory, part), { recursive: true });
+    const filter = (path: string) => basename(path) !== "node_modules";
+    for (const part of parts)
+      cpSync(join(root, part), join(this.directory, part), { recursive: true, filter });
     symlinkSync(join(root, "node_modules"), join(this.directory, "node_modules"));
   }
 

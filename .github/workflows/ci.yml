@@ -1,0 +1,27 @@
+name: ci
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    # .ci/run installs packages of Debian, as root.
+    container:
+      # The oldest Node that the client supports: its tests use the machine's own. The tools bring Node 24.
+      image: node:20-bookworm
+      # Tests kill processes, which an init must reap. One test mounts a small disk.
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # The lock files are made with npm 11, and Node 20 comes with npm 10.
+      - run: npm install --global npm@11
+      - run: .ci/run
