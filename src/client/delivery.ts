@@ -4,7 +4,7 @@ import { Backlog, type Batch, type Gathering, type Identity, Numbering } from ".
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
-import { ping, Socket, webSocketOf } from "./socket.ts";
+import { Heartbeat, ping, Socket, webSocketOf } from "./socket.ts";
 
 /** If no session can be opened, at most this share of the time goes into new attempts. */
 const shareForAttempts = 0.1;
@@ -40,6 +40,9 @@ const openingMs = 5_000;
 
 /** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
 const patienceMs = 30_000;
+
+/** The time between two pings of an idle session, ms. Proxies end silent connections, often after a minute. */
+const idlePingMs = 20_000;
 
 /** How often a session is checked, and how long it may be silent while a batch waits, ms. */
 const checkMs = 500;
@@ -137,6 +140,7 @@ export class Delivery {
       this.#connection,
       "sessions",
       { log: this.#log },
+      new Heartbeat(idlePingMs),
       this.#signal,
     );
     const opening = setTimeout(socket.close, openingMs);

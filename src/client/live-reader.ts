@@ -14,7 +14,7 @@ import {
   type WirePage,
   wirePage,
 } from "./reading.ts";
-import { Socket, webSocketOf } from "./socket.ts";
+import { Heartbeat, Socket, webSocketOf } from "./socket.ts";
 
 /** Where a live reader begins, and by which connection. */
 export interface TailOptions<From = Position> extends Pick<ReadOptions, "consistency" | "signal"> {
@@ -48,6 +48,8 @@ const pollMs = 30_000;
 const shortMs = 400;
 /** The time after which a better way is tried again, ms. The network may have changed. */
 const retryMs = 600_000;
+/** The time between two pings on a WebSocket, ms. The runtime answers them without waking the node. */
+const pingMs = 1_000;
 
 /**
  * Follows a log until it is closed. Throws the problem that ends the live reader, or the signal's reason.
@@ -60,6 +62,7 @@ export class LiveReader {
   readonly #path: string;
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
+  readonly #heartbeat = new Heartbeat(pingMs);
   /** The ways that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
   readonly #ways: readonly Way[];
   /** How many of the ways have failed although requests work, and when the last one did. */
@@ -116,7 +119,7 @@ export class LiveReader {
     let isOpen = false;
     const live =
       way === "websocket"
-        ? followSocket(this.#connection, this.#path, query, this.#signal, ttlS)
+        ? followSocket(this.#connection, this.#path, query, this.#heartbeat, this.#signal, ttlS)
         : followEvents(this.#connection, this.#path, query, this.#signal);
     for await (const update of live) {
       if (update === "closed") return update;
@@ -214,6 +217,7 @@ async function* followSocket(
   connection: Connection,
   path: string,
   query: Query,
+  heartbeat: Heartbeat,
   signal: AbortSignal,
   ttlS: number | undefined,
 ): Live {
@@ -222,7 +226,7 @@ async function* followSocket(
   /** Credit to give, bytes. */
   let due = 0;
   try {
-    socket = await Socket.to<Message>(connection, path, query, signal);
+    socket = await Socket.to<Message>(connection, path, query, heartbeat, signal);
     for (let message = await socket.next(); message !== null; message = await socket.next()) {
       const { kind, credit, records = [], bytes = 0 } = message;
       if (isLogEnd(kind)) yield kind;

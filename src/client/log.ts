@@ -122,7 +122,7 @@ export class Log<In = unknown, Out = In> {
   /**
    * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as needed, and ends when the
    * log is closed. Throws if the log is deleted (`log-not-found`), if its next records are `trimmed`, or if the token may not
-   * read the log.
+   * read the log. It leaves a node that hangs within three seconds, or later if the connection has been slow.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;

@@ -6,11 +6,11 @@ import type { TimberlineOptions } from "./options.ts";
 const protocol = "timberline.v1";
 const tokenProtocol = "timberline.bearer.";
 
-/**
- * The time between two pings, ms. A connection counts as lost if it is silent for this long, or has not opened by then. Proxies
- * end silent connections, often after a minute.
- */
-const beatMs = 20_000;
+/** How long a connection may take to open, and the longest silence that an open one survives, ms. */
+const openingMsMax = 20_000;
+const silenceMsMax = 40_000;
+/** How long a silence is remembered, ms. */
+const memoryMs = 600_000;
 
 export const ping = '{"kind":"ping"}';
 const pong = '{"kind":"pong"}';
@@ -21,22 +21,53 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
   return given ?? null;
 }
 
+/**
+ * Decides when a silent socket is lost. A region that hangs closes no socket, so only pings can tell. Silence is counted in beats
+ * of a timer, so a blocked event loop or a throttled tab adds only one beat.
+ *
+ * A WebSocket shows nothing of a message until all of it has come, so a slow link looks like a hang. That is why the timeout is
+ * twice the longest recent silence, also of earlier sockets.
+ */
+export class Heartbeat {
+  readonly intervalMs: number;
+  #longestBeats = 1;
+  #longestAt = 0;
+
+  constructor(intervalMs: number) {
+    this.intervalMs = intervalMs;
+  }
+
+  isLost(silentBeats: number): boolean {
+    return silentBeats > 2 * this.#longestBeats || silentBeats * this.intervalMs >= silenceMsMax;
+  }
+
+  /** Notes a silence that has ended, with a message or with the socket. */
+  note(silentBeats: number): void {
+    const now = performance.now();
+    if (silentBeats < this.#longestBeats && now - this.#longestAt < memoryMs) return;
+    this.#longestBeats = Math.max(1, silentBeats);
+    this.#longestAt = now;
+  }
+}
+
 /** A WebSocket that carries JSON messages. Incoming messages are queued until `next` takes them. */
 export class Socket<Message> {
   readonly #socket: WebSocket;
   readonly #signal: AbortSignal;
-  readonly #beat: ReturnType<typeof setInterval>;
+  readonly #heartbeat: Heartbeat;
+  readonly #timer: ReturnType<typeof setInterval>;
   #waiting: string[] = [];
   /** How many messages have arrived, pongs included. */
   heard = 0;
-  #isAlive = false;
+  #silentBeats = 0;
   #isOver = false;
   #wake: () => void = () => {};
 
-  private constructor(socket: WebSocket, signal: AbortSignal) {
+  private constructor(socket: WebSocket, heartbeat: Heartbeat, signal: AbortSignal) {
     this.#socket = socket;
     this.#signal = signal;
-    this.#beat = setInterval(() => this.#ping(), beatMs);
+    this.#heartbeat = heartbeat;
+    this.#timer = setInterval(() => this.#beat(), heartbeat.intervalMs);
     socket.addEventListener("message", ({ data }) => this.#hear(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);
@@ -50,6 +81,7 @@ export class Socket<Message> {
     connection: Connection,
     path: string,
     query: Query,
+    heartbeat: Heartbeat,
     signal: AbortSignal,
   ): Promise<Socket<Message>> {
     const Given = webSocketOf(connection.options);
@@ -58,7 +90,7 @@ export class Socket<Message> {
     signal.throwIfAborted();
     const url = connection.url(path, query).replace(/^http/, "ws");
     const bearer = token === undefined ? [] : [tokenProtocol + toBase64Url(new TextEncoder().encode(token))];
-    return new Socket(new Given(url, [protocol, ...bearer]), signal);
+    return new Socket(new Given(url, [protocol, ...bearer]), heartbeat, signal);
   }
 
   /** Sends a message, or drops it if the connection is lost. */
@@ -85,17 +117,21 @@ export class Socket<Message> {
 
   #hear(data: string): void {
     if (this.#isOver) return;
-    this.#isAlive = true;
+    if (this.heard > 0) this.#heartbeat.note(this.#silentBeats);
+    this.#silentBeats = 0;
     this.heard += 1;
     if (data !== pong) this.#waiting.push(data);
     this.#wake();
   }
 
-  #ping(): void {
-    if (this.#isAlive) {
-      this.#isAlive = false;
+  #beat(): void {
+    this.#silentBeats += 1;
+    if (this.heard === 0) {
+      if (this.#silentBeats * this.#heartbeat.intervalMs >= openingMsMax) this.close();
+    } else if (this.#silentBeats === 1) {
       this.send(ping);
-    } else {
+    } else if (this.#heartbeat.isLost(this.#silentBeats)) {
+      this.#heartbeat.note(this.#silentBeats);
       this.#end();
       this.#socket.close();
     }
@@ -103,7 +139,7 @@ export class Socket<Message> {
 
   readonly #end = (): void => {
     this.#isOver = true;
-    clearInterval(this.#beat);
+    clearInterval(this.#timer);
     this.#signal.removeEventListener("abort", this.close);
     this.#wake();
   };

@@ -1,6 +1,7 @@
 import { vi } from "vitest";
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { pause } from "../../src/client/pause.ts";
+import { ping } from "../../src/client/socket.ts";
 
 const recordsOf = (from: number, next: number) =>
   Array.from({ length: Math.max(0, next - from) }, (_, i) => {
@@ -22,6 +23,8 @@ export class FakeSocket extends EventTarget {
   readonly protocols: readonly string[];
   readonly sent: unknown[] = [];
   isClosed = false;
+  /** How long the answer to a ping takes, ms. Null: none comes. */
+  pongMs: number | null = 0;
 
   constructor(url: string, protocols: readonly string[]) {
     super();
@@ -30,7 +33,8 @@ export class FakeSocket extends EventTarget {
   }
 
   send(text: string): void {
-    this.sent.push(JSON.parse(text));
+    if (text !== ping) this.sent.push(JSON.parse(text));
+    else if (this.pongMs !== null) setTimeout(() => this.say({ kind: "pong" }), this.pongMs);
   }
 
   close(): void {

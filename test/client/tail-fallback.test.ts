@@ -95,24 +95,77 @@ it("ends when its signal is aborted, also if the given fetch ignores that", asyn
   await expect(next).rejects.toThrow("enough");
 });
 
-describe("a connection that is dead", () => {
-  it("is left for another one: a WebSocket that does not answer a ping", async () => {
+describe("a WebSocket", () => {
+  /** A live reader whose first socket has begun. */
+  async function following() {
     const server = new FakeServer();
     const next = readerOf(server)[Symbol.asyncIterator]().next();
     await vi.advanceTimersByTimeAsync(0);
-    const [socket] = server.sockets;
-    socket?.begin();
-    await vi.advanceTimersByTimeAsync(20_000);
-    expect(socket?.sent.at(-1)).toEqual({ kind: "ping" });
-    socket?.say({ kind: "pong" });
-    await vi.advanceTimersByTimeAsync(20_000);
-    expect(socket?.isClosed).toBe(false);
-    await vi.advanceTimersByTimeAsync(20_000);
-    expect(socket?.isClosed).toBe(true);
-    (await server.socket(1)).sayRecords(0, 1);
-    expect((await next).value?.json).toBe(0);
+    const socket = await server.socket(0);
+    socket.begin();
+    return { server, socket, next };
+  }
+
+  it.each([0, 500, 999])(
+    "is left within three seconds if its node hangs (%i ms after a minute)",
+    async (ms) => {
+      const { server, socket, next } = await following();
+      await vi.advanceTimersByTimeAsync(60_000 + ms);
+      expect([socket.isClosed, server.requests.length]).toEqual([false, 1]);
+      socket.pongMs = null;
+      await vi.advanceTimersByTimeAsync(3_000);
+      expect(socket.isClosed).toBe(true);
+      (await server.socket(1)).sayRecords(0, 1);
+      expect((await next).value?.json).toBe(0);
+    },
+  );
+
+  it("stays if its link gets slower and slower", async () => {
+    const { socket } = await following();
+    for (const pongMs of [1_900, 3_900, 7_900]) {
+      socket.pongMs = pongMs;
+      await vi.advanceTimersByTimeAsync(30_000);
+    }
+    expect(socket.isClosed).toBe(false);
   });
 
+  it("is replaced only once if large messages hold up its pongs, and is watched closely again later", async () => {
+    const { server, socket } = await following();
+    socket.pongMs = 5_000;
+    await vi.advanceTimersByTimeAsync(4_000);
+    const second = await server.socket(1);
+    second.begin();
+    for (const pongMs of [5_000, 0]) {
+      second.pongMs = pongMs;
+      await vi.advanceTimersByTimeAsync(660_000);
+    }
+    expect(second.isClosed).toBe(false);
+    second.pongMs = null;
+    await vi.advanceTimersByTimeAsync(3_000);
+    expect(second.isClosed).toBe(true);
+  });
+
+  it("stays if a timer is a minute late, and runs before the pong that has come meanwhile", async () => {
+    const { socket } = await following();
+    socket.pongMs = 1_001;
+    await vi.advanceTimersByTimeAsync(1_000);
+    vi.setSystemTime(Date.now() + 60_000);
+    vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(socket.isClosed).toBe(false);
+  });
+
+  it("has 20 seconds to open", async () => {
+    const server = new FakeServer();
+    void readerOf(server)[Symbol.asyncIterator]().next();
+    await vi.advanceTimersByTimeAsync(19_000);
+    expect(server.sockets).toMatchObject([{ isClosed: false }]);
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(server.sockets).toMatchObject([{ isClosed: true }]);
+  });
+});
+
+describe("a connection that is dead", () => {
   it("is left for another one: an event stream without keep-alives", async () => {
     const server = new FakeServer({ WebSocket: null });
     server.events = ({ signal }) => stream(signal, [new TextEncoder().encode("retry: 500\n\n")]);
