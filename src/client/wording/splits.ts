@@ -1,5 +1,5 @@
 import type { ShardOverload, ShardSplit, ShardSummary } from "../cluster-status.ts";
-import { span } from "./text.ts";
+import { listOf, nodeName, span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck, ms. */
 const stepMsMax = { copying: 3_600_000, bootstrapping: 60_000, clearing: 3_600_000 } as const;
@@ -25,8 +25,7 @@ function progressText(id: string, split: ShardSplit): string {
 
 function waitsText({ into, waitsFor }: ShardSplit): string {
   if (waitsFor.length === 0) return "";
-  const names = new Intl.ListFormat("en").format(waitsFor.map(({ id, region }) => `${id} (${region})`));
-  return ` It waits for ${waitsFor.length === 1 ? "node" : "nodes"} ${names} of shard ${into}.`;
+  return ` It waits for ${listOf("node", waitsFor.map(nodeName))} of shard ${into}.`;
 }
 
 /** What to do about a split whose step takes too long; null: it does not. */

@@ -53,6 +53,15 @@ export function count(number: number, what: string): string {
   return `${number.toLocaleString("en")} ${what}${number === 1 ? "" : "s"}`;
 }
 
+export const percent = (share: number): string => `${Math.round(share * 100)} %`;
+
+/** `shard 8`, `shards 4 and 8`. */
+export const listOf = (what: string, names: readonly string[]): string =>
+  `${what}${names.length === 1 ? "" : "s"} ${new Intl.ListFormat("en").format(names)}`;
+
+/** `2 (weur)`. */
+export const nodeName = ({ id, region }: { id: number; region: string }): string => `${id} (${region})`;
+
 /**
  * Makes a text that others wrote, such as a name, safe to show. A terminal obeys control characters, and some characters
  * reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.

@@ -1,7 +1,7 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
 import { storageShare } from "../../client/wording/health.ts";
 import { regionNames } from "../../client/wording/settings.ts";
-import { size } from "../../client/wording/text.ts";
+import { percent, size } from "../../client/wording/text.ts";
 import type { Look } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";
@@ -46,7 +46,7 @@ const lagOf = ({ lag }: ClusterMember) =>
 /** How much storage a node uses, and what share of its limit that is. */
 function storageOf(member: ClusterMember): string | null {
   const share = storageShare(member);
-  return share === null ? null : `${size(member.storageBytes ?? 0)} (${Math.round(share * 100)} %)`;
+  return share === null ? null : `${size(member.storageBytes ?? 0)} (${percent(share)})`;
 }
 
 function roleOf({ role, part, state }: ClusterMember) {

@@ -3,12 +3,16 @@ import type { ClusterMember, ClusterStatus, ShardSummary } from "../../../client
 import { isProblem } from "../../../client/errors.ts";
 import { unreachable, workerLimitIn } from "../../../client/failure.ts";
 import {
+  down,
   type Health,
   healthOf,
   replacementText,
+  type Subject,
   shardFacts,
   shardsIn,
   storageShare,
+  warning,
+  well,
   worstIn,
 } from "../../../client/wording/health.ts";
 import {
@@ -18,7 +22,7 @@ import {
   signedPermissions,
 } from "../../../client/wording/settings.ts";
 import { progressIn } from "../../../client/wording/splits.ts";
-import { span } from "../../../client/wording/text.ts";
+import { percent, span } from "../../../client/wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
@@ -98,7 +102,7 @@ function replacementsText(status: ClusterStatus): string {
 
 function storageOf(member: ClusterMember): string {
   const share = storageShare(member);
-  return share === null ? "" : `${Math.round(share * 100)} %`;
+  return share === null ? "" : percent(share);
 }
 
 function roleOf({ state, role, part }: ClusterMember): string {
@@ -107,7 +111,7 @@ function roleOf({ state, role, part }: ClusterMember): string {
   return name === "leader" ? styled("green", name) : name;
 }
 
-const labels = { well: ["green", "ok"], warning: ["yellow", "look"], down: ["red", "wrong"] } as const;
+const labels = { well: "ok", warning: "look", down: "wrong" };
 
 export const doctor = command({
   about:
@@ -121,18 +125,13 @@ export const doctor = command({
   },
 });
 
-function checkText({ what, level, text }: Check): string {
-  const [colour, label] = labels[level];
-  return `${styled(colour, label.padEnd(5))}  ${what.padEnd(7)}  ${text}`;
-}
+const checkText = ({ what, level, text }: Check): string =>
+  `${styled(colours[level], labels[level].padEnd(5))}  ${what.padEnd(7)}  ${text}`;
 
 /** One finding about a deployment, and what to do about it. */
 interface Check extends Health {
   readonly what: string;
 }
-
-const well = (what: string, text: string): Check => ({ what, level: "well", text });
-const warning = (what: string, text: string): Check => ({ what, level: "warning", text });
 
 /** The clock difference that the server allows when it checks a token, ms. */
 const clockMsMax = 5_000;
@@ -145,11 +144,11 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
   try {
     const service = await serviceAt(client);
     const ms = Math.round(performance.now() - startedAt);
-    yield well("address", `${url} answers in ${ms} ms.`);
-    yield versionCheck(service.version, version);
-    if (service.date !== null) yield clockCheck(Date.parse(service.date) - Date.now());
+    yield { what: "address", ...well(`${url} answers in ${ms} ms.`) };
+    yield { what: "version", ...versionCheck(service.version, version) };
+    if (service.date !== null) yield { what: "clock", ...clockCheck(Date.parse(service.date) - Date.now()) };
   } catch (error) {
-    yield { what: "address", level: "down", text: sentenceOf(error) };
+    yield { what: "address", ...down(sentenceOf(error)) };
     return;
   }
   yield* clusterChecks(client);
@@ -168,51 +167,50 @@ async function serviceAt({ target: { url } }: Client) {
   throw new Failure(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
 }
 
-function versionCheck(theirs: string, own: string): Check {
-  if (theirs === own) return well("version", `${own}, here and there.`);
-  const text = `It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`;
-  return warning("version", text);
+function versionCheck(theirs: string, own: string): Health {
+  if (theirs === own) return well(`${own}, here and there.`);
+  return warning(`It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`);
 }
 
 /** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only whole seconds. */
-function clockCheck(aheadMs: number): Check {
-  if (Math.abs(aheadMs) <= clockMsMax) return well("clock", "This machine's clock is right.");
+function clockCheck(aheadMs: number): Health {
+  if (Math.abs(aheadMs) <= clockMsMax) return well("This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
   const text = `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. Tokens that it makes may be refused: set it.`;
-  return warning("clock", text);
+  return warning(text);
 }
 
 /** Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs end. */
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
   const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
   if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;
-  const wrong = worstIn(status, (shard) => wrongClock((clockOf(shard) ?? now) - now));
-  yield { ...well("leader", "The leader's clock agrees with this machine's."), ...wrong };
+  const wrong = worstIn(status, (shard, subject) => wrongClock((clockOf(shard) ?? now) - now, subject));
+  yield { what: "leader", ...(wrong ?? well("The leader's clock agrees with this machine's.")) };
 }
 
-function wrongClock(aheadMs: number): Health | null {
+function wrongClock(aheadMs: number, { flag }: Subject): Health | null {
   if (Math.abs(aheadMs) <= clockMsMax) return null;
   const way = aheadMs > 0 ? "ahead of" : "behind";
-  const text = `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer\`).`;
-  return { level: "warning", text };
+  const text = `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer${flag}\`).`;
+  return warning(text);
 }
 
 /** Checks the token and the cluster. It asks only for the status, which needs no leader and is quick. */
 async function* clusterChecks({ target: { token }, timberline }: Client): AsyncGenerator<Check> {
-  const accepted = well("token", tokenText(token));
+  const accepted = { what: "token", ...well(tokenText(token)) };
   try {
     const status = await timberline.cluster().status();
     yield accepted;
     yield* leaderClockCheck(status, Date.now());
-    yield regionCheck(status);
+    yield { what: "regions", ...regionCheck(status) };
     yield { what: "health", ...healthOf(status) };
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
-      yield warning("health", "Not looked at: that needs a token for `read` on all logs.");
+      yield { what: "health", ...warning("Not looked at: that needs a token for `read` on all logs.") };
     } else {
       const what = isProblem(error, "unauthorized") ? "token" : "health";
-      yield { what, level: "down", text: sentenceOf(error) };
+      yield { what, ...down(sentenceOf(error)) };
     }
   }
 }
@@ -224,32 +222,28 @@ function tokenText(token: string | undefined): string {
 }
 
 /** Checks the regions. Two nodes in one region may fail together, but a jurisdiction has only two regions. */
-function regionCheck(status: ClusterStatus): Check {
+function regionCheck(status: ClusterStatus): Health {
   const regions = new Set(shardsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
-  if (status.jurisdiction !== undefined) {
-    const text = `${[...regions].join(", ")}: in the jurisdiction ${status.jurisdiction}.`;
-    return {
-      ...well("regions", text),
-      ...worstIn(status, (shard) => (hasOneRegion(shard) ? wrongRegions(shard) : null)),
-    };
-  }
-  const spread = status.shards === undefined ? "one node in each" : "no shard has two nodes in one of them";
-  return { ...well("regions", `${[...regions].join(", ")}: ${spread}.`), ...worstIn(status, wrongRegions) };
+  const { jurisdiction, shards } = status;
+  const wrong = worstIn(status, (shard, subject) =>
+    jurisdiction === undefined || hasOneRegion(shard) ? wrongRegions(shard, subject) : null,
+  );
+  const spread = shards === undefined ? "one node in each" : "no shard has two nodes in one of them";
+  const how = jurisdiction === undefined ? spread : `in the jurisdiction ${jurisdiction}`;
+  return wrong ?? well(`${[...regions].join(", ")}: ${how}.`);
 }
 
 const hasOneRegion = ({ members }: ShardSummary): boolean =>
   new Set(members.map(({ region }) => region)).size === 1;
 
-function wrongRegions({ members }: ShardSummary): Health | null {
+function wrongRegions({ members }: ShardSummary, { flag }: Subject): Health | null {
   const regions = members.map(({ region }) => region);
-  const twice = regions.find((region, at) => regions.indexOf(region) !== at);
+  const replace = ({ id }: ClusterMember) => `\`timberline members replace ${id} REGION${flag}\``;
   const misplaced = members.find(({ region }) => region in elsewhere);
-  if (misplaced !== undefined) {
-    const text = `${misplacedText(regions)} Choose its region yourself: \`timberline members replace ${misplaced.id} REGION\`.`;
-    return { level: "warning", text };
-  }
-  if (twice === undefined) return null;
-  const { id } = members[regions.lastIndexOf(twice)] ?? {};
-  const text = `Several nodes are in ${twice}, and may fail together. Move one: \`timberline members replace ${id} REGION\`.`;
-  return { level: "warning", text };
+  if (misplaced !== undefined)
+    return warning(`${misplacedText(regions)} Choose its region yourself: ${replace(misplaced)}.`);
+  const twice = regions.find((region, at) => regions.indexOf(region) !== at);
+  const last = members.findLast(({ region }) => region === twice);
+  if (last === undefined) return null;
+  return warning(`Several nodes are in ${twice}, and may fail together. Move one: ${replace(last)}.`);
 }
