@@ -180,6 +180,13 @@ describe("the health of a cluster with several shards", () => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
     expect(lacksMajority(whole)).toBe(level === "down");
   });
+
+  test("calls the shard a shard, and another cluster a cluster", () => {
+    const full = status(three, { storageFull: true });
+    expect(healthOf(ofShards(well, full)).text).toContain("the shard refuses records");
+    const smallest = status(three, { overload: { threshold: "storage", reason: "shards-max" } });
+    expect(healthOf(ofShards(well, smallest)).text).toContain("the cluster of another Worker");
+  });
 });
 
 describe("the health of a shard that splits, or needs to", () => {
