@@ -15,9 +15,14 @@ export function buildDashboard(): void {
     entryPoints: ["src/dashboard/main.tsx", "src/dashboard/style.css"],
     // The content is in the name, so that browsers may keep a file for ever.
     entryNames: "[name]-[hash]",
-    ...{ bundle: true, minify: true, write: false },
+    bundle: true,
+    minify: true,
+    write: false,
     define: { INCIDENTS: JSON.stringify(incidentGuide(root)) },
-    ...{ format: "esm", target: "es2023", outdir: "page", logLevel: "warning" },
+    format: "esm",
+    target: "es2023",
+    outdir: "page",
+    logLevel: "warning",
   });
   const files = Object.fromEntries(outputFiles.map(({ path, text }) => [basename(path), text]));
   const nameOf = (start: string): string => Object.keys(files).find((name) => name.startsWith(start)) ?? "";

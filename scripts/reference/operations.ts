@@ -16,8 +16,15 @@ const webhook = "the address of your webhook";
  * all is well. They are no `text`, which would be the output of the example before.
  */
 const notRun: readonly string[] = [
-  ...["claimWake", "answerWake", "acknowledgeWake", "releaseWake"],
-  ...["splitShard", "cancelSplit", "purgeCluster", "listProblems", "describeProblem"],
+  "claimWake",
+  "answerWake",
+  "acknowledgeWake",
+  "releaseWake",
+  "splitShard",
+  "cancelSplit",
+  "purgeCluster",
+  "listProblems",
+  "describeProblem",
 ];
 
 /** Any request may have them, so docs/reference/http.md describes them once. */

@@ -19,7 +19,7 @@ export function Logs({ world, act }: LogsProps) {
     <ul class="logs">
       <ClientRow client={world.client} append={() => act({ kind: "append" })} />
       {world.servers.map((server) => (
-        <ServerRow key={server.id} {...{ world, server, act }} />
+        <ServerRow key={server.id} world={world} server={server} act={act} />
       ))}
     </ul>
   );

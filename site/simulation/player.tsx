@@ -22,7 +22,7 @@ export function Player({ story, title, next }: PlayerProps) {
   const { world } = playback.film.run;
   return (
     <article class="player">
-      <Caption {...{ playback, title, next }} />
+      <Caption playback={playback} title={title} next={next} />
       <div class="world">
         <div>
           <Stage world={world} act={playback.act} />
@@ -197,7 +197,10 @@ function usePlayback(story: Story): Playback {
     redraw(0);
   };
   return {
-    ...{ film, isPlaying, speed, setSpeed },
+    film,
+    isPlaying,
+    speed,
+    setSpeed,
     toggle: () => {
       if (isStill && !film.run.isOver) still(() => film.play(LONG))();
       else setPlaying(!isPlaying);

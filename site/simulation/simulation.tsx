@@ -60,7 +60,8 @@ function Simulation() {
       </nav>
       <Player
         key={story.id}
-        {...{ story, title }}
+        story={story}
+        title={title}
         next={next === undefined ? null : addressOf(next.story.id)}
       />
     </div>

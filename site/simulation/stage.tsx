@@ -20,10 +20,10 @@ export function Stage({ world, act }: StageProps) {
     // biome-ignore lint/a11y/useSemanticElements: a fieldset can't be in a picture.
     <svg class="stage" viewBox={`0 0 ${WIDTH} ${heightFor(size)}`} role="group" aria-label="Nodes and links">
       {links.map(([a, b]) => (
-        <LinkLine key={`${a}-${b}`} {...{ a, b, size, act }} isCut={network.isCut(a, b)} />
+        <LinkLine key={`${a}-${b}`} a={a} b={b} size={size} act={act} isCut={network.isCut(a, b)} />
       ))}
       {[...network.flights].map((flight) => (
-        <FlightMark key={flight.id} {...{ flight, size, now }} committed={committed.length} />
+        <FlightMark key={flight.id} flight={flight} size={size} now={now} committed={committed.length} />
       ))}
       <g class="client" transform={`translate(${client.x} ${client.y})`}>
         <rect x={-26} y={-15} width={52} height={30} rx={4} />

@@ -9,7 +9,9 @@ const start = { kind: "start", node: 1 } as const;
 /** What a cluster does every day. */
 const basics: readonly Story[] = [
   {
-    ...{ id: "append", title: "The way of a record", order },
+    id: "append",
+    title: "The way of a record",
+    order,
     intro: "Three nodes keep the same log. Node 1 leads, and the client sends it a new record: B.",
     opening: [{ kind: "append" }],
     beats: [
@@ -32,7 +34,9 @@ const basics: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "election", title: "An election", order },
+    id: "election",
+    title: "An election",
+    order,
     intro: "Node 1 leads. Its heartbeats tell the others that it is there. Now it crashes, and they stop.",
     opening: [{ kind: "crash", node: 1 }],
     beats: [
@@ -59,7 +63,9 @@ const basics: readonly Story[] = [
 /** The seven moments at which a leader can die while a client's record is on its way. */
 export const deaths: readonly Story[] = [
   {
-    ...{ id: "before-the-request", title: "before the record reaches it", order },
+    id: "before-the-request",
+    title: "before the record reaches it",
+    order,
     intro: "Node 1 leads. The client sends it the record B, and in the same moment node 1 dies.",
     opening: [append, crash],
     beats: [
@@ -75,7 +81,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "on-itself-alone", title: "with the record on itself alone", order },
+    id: "on-itself-alone",
+    title: "with the record on itself alone",
+    order,
     intro: "Node 1 leads. The client sends it the record B.",
     opening: [append],
     beats: [
@@ -100,7 +108,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "on-all-followers", title: "before its followers can answer", order },
+    id: "on-all-followers",
+    title: "before its followers can answer",
+    order,
     intro: "Node 1 leads. The client sends it the record B.",
     opening: [append],
     beats: [
@@ -120,7 +130,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "on-a-majority", title: "with the record on a majority", order: [1, 3, 2] },
+    id: "on-a-majority",
+    title: "with the record on a majority",
+    order: [1, 3, 2],
     intro: "Node 1 leads, but its link to node 3 is cut. The client sends it the record B.",
     opening: [{ kind: "cut", between: [1], and: [3] }, append],
     beats: [
@@ -141,11 +153,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{
-      id: "before-the-followers-know",
-      title: "before the followers know of the commit",
-      order,
-    },
+    id: "before-the-followers-know",
+    title: "before the followers know of the commit",
+    order,
     intro: "Node 1 leads. The client sends it the record B.",
     opening: [append],
     beats: [
@@ -170,7 +180,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "before-the-client-knows", title: "before the client hears the answer", order },
+    id: "before-the-client-knows",
+    title: "before the client hears the answer",
+    order,
     intro: "Node 1 leads. The client sends it the record B.",
     opening: [append],
     beats: [
@@ -192,7 +204,9 @@ export const deaths: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "cut-off", title: "only for the others: it is cut off", order },
+    id: "cut-off",
+    title: "only for the others: it is cut off",
+    order,
     intro:
       "Node 1 leads, but now it is cut off from the other nodes. The client still reaches it, and sends it the record B.",
     opening: [{ kind: "cut", between: [1], and: [2, 3] }, append],
@@ -222,7 +236,9 @@ export const deaths: readonly Story[] = [
 /** What a bad network and bad clocks can do, and what they can't. */
 const faults: readonly Story[] = [
   {
-    ...{ id: "two-leaders", title: "Two leaders at once", order: [1, 3, 4, 5, 2] },
+    id: "two-leaders",
+    title: "Two leaders at once",
+    order: [1, 3, 4, 5, 2],
     intro:
       "Node 1 leads five nodes. Its clock nearly stands still, and the network breaks in two: nodes 1 and 2 here, nodes 3, 4 and 5 there. The client sends the record B to node 1.",
     opening: [
@@ -251,7 +267,9 @@ const faults: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "terms", title: "Terms are the clock", order },
+    id: "terms",
+    title: "Terms are the clock",
+    order,
     intro:
       "Nodes never compare the time. They count terms: each election begins a new one. Node 1 leads term 1, and crashes.",
     opening: [{ kind: "crash", node: 1 }],
@@ -278,7 +296,9 @@ const faults: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "return", title: "A node comes back, and disturbs no leader", order: [1, 3, 2] },
+    id: "return",
+    title: "A node comes back, and disturbs no leader",
+    order: [1, 3, 2],
     intro: "Node 1 leads. Node 3 is cut off from the others.",
     opening: [{ kind: "cut", between: [3], and: [1, 2] }],
     beats: [
@@ -294,7 +314,9 @@ const faults: readonly Story[] = [
     ],
   },
   {
-    ...{ id: "fast-clock", title: "A clock that runs too fast", order },
+    id: "fast-clock",
+    title: "A clock that runs too fast",
+    order,
     intro: "Node 1 leads. The clock of node 3 begins to run eight times as fast as it should.",
     opening: [{ kind: "skew", node: 3, rate: 8 }],
     beats: [
@@ -324,7 +346,9 @@ interface Chapter {
 }
 
 const free: Story = {
-  ...{ id: "free", title: "Five nodes, no story", order: [1, 2, 3, 4, 5] },
+  id: "free",
+  title: "Five nodes, no story",
+  order: [1, 2, 3, 4, 5],
   intro: "Nothing is planned here. Crash nodes, cut links, append records, and see what the client hears.",
   opening: [],
   beats: [],

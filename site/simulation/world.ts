@@ -68,14 +68,19 @@ export class World {
     const size = order.length;
     this.network = new Network(agenda, (flight) => this.#deliver(flight));
     this.client = new Client({
-      ...{ size, agenda },
+      size,
+      agenda,
       send: (to, request) => this.network.send(CLIENT, to, request),
       tell: (text) => this.#tell(text),
     });
     this.servers = [...order].sort().map((id): Server => {
       const ranked = { ...options, ...rankOf(id, order) };
       return new Server({
-        ...{ id, size, agenda, random, options: ranked },
+        id,
+        size,
+        agenda,
+        random,
+        options: ranked,
         send: (to, mail) => this.network.send(id, to, mail),
         trace: (event) => this.#note(id, event),
       });

@@ -1,10 +1,10 @@
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
-import { ClusterWatch, Verdict } from "./cluster-now.tsx";
-import { useAddress, useAttention } from "./hooks.ts";
+import { ClusterPoller, HealthBanner } from "./cluster-now.tsx";
+import { useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
-import { watchMs } from "./intervals.ts";
+import { statusPollMs } from "./intervals.ts";
 import { Logs } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
 import { connect, Session } from "./session.ts";
@@ -35,17 +35,17 @@ const guide: View = { name: "incidents", title: "Incidents", Content: Incidents 
 /** Where a token is kept until the tab is closed. */
 const tokenKey = "timberline.token";
 
-/** The frame: the navigation, and below it one view or the form that asks for a token. */
+/** The navigation, and below it one view or the form that asks for a token. */
 export function App() {
-  const [name = "", ...rest] = useAddress();
+  const [name = "", ...rest] = useRoute();
   const view = [...views, guide].find((candidate) => candidate.name === name) ?? views[0];
-  const isAttended = useAttention();
+  const isUserActive = useUserActivity();
   const [token, setToken] = useState(sessionStorage.getItem(tokenKey));
   const [refusal, setRefusal] = useState<string | null>(null);
-  const [silentSince, setSilentSince] = useState<number | null>(null);
+  const [offlineSince, setOfflineSince] = useState<number | null>(null);
   const access = useMemo(() => {
     const onContact = (isAnswering: boolean): void =>
-      setSilentSince((since) => (isAnswering ? null : (since ?? Date.now())));
+      setOfflineSince((since) => (isAnswering ? null : (since ?? Date.now())));
     return connect(token, { onRefused: setRefusal, onContact });
   }, [token]);
   useEffect(() => {
@@ -65,7 +65,7 @@ export function App() {
   const content = <view.Content rest={rest.join("/")} />;
   const showsNodes = view === views[0];
   return (
-    <Session.Provider value={{ ...access, isAttended, silentSince }}>
+    <Session.Provider value={{ ...access, isUserActive, offlineSince }}>
       <header class="frame">
         <a class="brand" href="#/">
           Timberline
@@ -88,17 +88,17 @@ export function App() {
           content
         ) : refusal === null ? (
           // The key restarts the views with each new client, so nothing continues with an old token.
-          <ClusterWatch key={token} everyMs={showsNodes ? watchMs.nodes : watchMs.others}>
-            {!isAttended && (
+          <ClusterPoller key={token} everyMs={showsNodes ? statusPollMs.nodes : statusPollMs.others}>
+            {!isUserActive && (
               <p class="notice">
                 This page now updates once a minute, to save requests. Move the pointer or press a key to
                 speed it up.
               </p>
             )}
-            {!showsNodes && <Verdict />}
+            {!showsNodes && <HealthBanner />}
             {/* Each address begins anew, and without the dialog of the previous address. */}
             <DialogHost key={[view.name, ...rest].join("/")}>{content}</DialogHost>
-          </ClusterWatch>
+          </ClusterPoller>
         ) : (
           <TokenForm reason={refusal} hadToken={token !== null} onEnter={enter} />
         )}

@@ -2,12 +2,12 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { healthOf, lacksMajority, shardsIn } from "../client/wording/health.ts";
-import { type Asked, useAnswer, useInterval } from "./hooks.ts";
+import { type Query, useInterval, useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
-export const nodeMs = 3_000;
+export const nodeTimeoutMs = 3_000;
 /** A status counts as old if the next status is overdue by this time, ms. */
 const lateMs = 5_000;
 
@@ -15,7 +15,7 @@ const lateMs = 5_000;
  * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this to show the cluster's
  * health, or that something is live.
  */
-interface ClusterNow extends Asked<ClusterStatus> {
+interface ClusterNow extends Query<ClusterStatus> {
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
   /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
@@ -33,21 +33,21 @@ export function useClusterNow(): ClusterNow {
   return now;
 }
 
-interface WatchProps {
+interface PollerProps {
   /** How often the nodes are asked, ms. Asking wakes no node. */
   readonly everyMs: number;
   readonly children: ComponentChildren;
 }
 
 /** Watches the cluster for its children. */
-export function ClusterWatch({ everyMs, children }: WatchProps) {
-  const { client, silentSince } = useSession();
-  const asked = useAnswer(
-    (signal) => client.cluster().status({ timeoutMs: nodeMs, signal }),
+export function ClusterPoller({ everyMs, children }: PollerProps) {
+  const { client, offlineSince } = useSession();
+  const query = useQuery(
+    (signal) => client.cluster().status({ timeoutMs: nodeTimeoutMs, signal }),
     client,
     everyMs,
   );
-  const { value: status, error } = asked;
+  const { value: status, error } = query;
   const [isOld, setOld] = useState(false);
   const [shard, chooseShard] = useState("0");
   const intervalMs = useInterval(everyMs);
@@ -56,11 +56,11 @@ export function ClusterWatch({ everyMs, children }: WatchProps) {
     const timer = setTimeout(() => setOld(true), intervalMs + lateMs);
     return () => clearTimeout(timer);
   }, [status, intervalMs]);
-  const isCurrent = status !== undefined && error === undefined && silentSince === null && !isOld;
+  const isCurrent = status !== undefined && error === undefined && offlineSince === null && !isOld;
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
   return (
-    <Now.Provider value={{ ...asked, isCurrent, isLeaderless, shard, chooseShard }}>{children}</Now.Provider>
+    <Now.Provider value={{ ...query, isCurrent, isLeaderless, shard, chooseShard }}>{children}</Now.Provider>
   );
 }
 
@@ -83,19 +83,19 @@ export function ShardChoice() {
   );
 }
 
-interface VerdictProps {
+interface HealthBannerProps {
   /** Elections of the last minute in the chosen shard, if the view counts them. With this, the verdict is shown even if all is well. */
   readonly elections?: number;
 }
 
 /** How the cluster is, and what to do. It says nothing that may no longer be true. */
-export function Verdict({ elections }: VerdictProps) {
-  const { silentSince } = useSession();
+export function HealthBanner({ elections }: HealthBannerProps) {
+  const { offlineSince } = useSession();
   const { value: status, isCurrent, isLeaderless, shard } = useClusterNow();
-  if (silentSince !== null)
+  if (offlineSince !== null)
     return (
       <p role="alert" class="notice bad">
-        The API has not answered since {clockOf(silentSince)}. What you see is older.
+        The API has not answered since {clockOf(offlineSince)}. What you see is older.
       </p>
     );
   if (!isCurrent || status === undefined) return null;

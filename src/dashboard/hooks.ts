@@ -1,32 +1,32 @@
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { attendedMs, unattendedEveryMs } from "./intervals.ts";
+import { idleAfterMs, idlePollMs } from "./intervals.ts";
 import { useSession } from "./session.ts";
 
-/** The result of `useAnswer` so far. */
-export interface Asked<T> {
+/** The result of `useQuery` so far. */
+export interface Query<T> {
   /** The last answer; undefined: there is none yet. */
   readonly value?: T;
-  /** Why the last attempt was refused or failed; undefined: no failure. `Verdict` reports an API that does not answer. */
+  /** Why the last attempt was refused or failed; undefined: no failure. `HealthBanner` reports an API that does not answer. */
   readonly error?: unknown;
   /** Asks again at once. */
-  readonly again: () => void;
+  readonly refetch: () => void;
 }
 
 /** The pause after an attempt that did not reach the API, ms. */
-const unreachedMs = 1_000;
+const retryMs = 1_000;
 
 /**
  * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it asks again that long
  * after each answer, while the dashboard is visible. A dashboard that nobody uses asks less often.
  */
-export function useAnswer<T>(
+export function useQuery<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   subject: unknown,
   everyMs?: number,
-): Asked<T> {
-  const [answer, setAnswer] = useState<Omit<Asked<T>, "again">>({});
+): Query<T> {
+  const [answer, setAnswer] = useState<Omit<Query<T>, "refetch">>({});
   const [round, setRound] = useState(0);
   const intervalMs = useInterval(everyMs);
   useEffect(() => {
@@ -40,11 +40,11 @@ export function useAnswer<T>(
         const value = await ask(signal);
         if (!signal.aborted) setAnswer({ value });
       } catch (error) {
-        const isUnreached = isProblem(error, "unreachable");
-        if (isUnreached) pauseMs = unreachedMs;
+        const isUnreachable = isProblem(error, "unreachable");
+        if (isUnreachable) pauseMs = retryMs;
         // A retry can't help, because the token stays the same.
         if (isProblem(error, "forbidden")) pauseMs = undefined;
-        if (!isUnreached && !signal.aborted) setAnswer((before) => ({ ...before, error }));
+        if (!isUnreachable && !signal.aborted) setAnswer((before) => ({ ...before, error }));
       }
       if (pauseMs !== undefined && !signal.aborted) timer = setTimeout(run, pauseMs);
     };
@@ -54,33 +54,33 @@ export function useAnswer<T>(
       clearTimeout(timer);
     };
   }, [subject, round, intervalMs]);
-  return { ...answer, again: () => setRound((before) => before + 1) };
+  return { ...answer, refetch: () => setRound((before) => before + 1) };
 }
 
-/** Whether somebody has used the dashboard lately. The frame calls it once, and the session tells all other parts. */
-export function useAttention(): boolean {
-  const [isAttended, setAttended] = useState(true);
+/** Whether somebody has used the dashboard lately. `App` calls it once, and the session tells all other parts. */
+export function useUserActivity(): boolean {
+  const [isUserActive, setUserActive] = useState(true);
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const attend = (): void => {
+    const onActivity = (): void => {
       clearTimeout(timer);
-      timer = setTimeout(() => setAttended(false), attendedMs);
-      setAttended(true);
+      timer = setTimeout(() => setUserActive(false), idleAfterMs);
+      setUserActive(true);
     };
     for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"])
-      document.addEventListener(type, attend, { capture: true, passive: true });
-    attend();
+      document.addEventListener(type, onActivity, { capture: true, passive: true });
+    onActivity();
   }, []);
-  return isAttended;
+  return isUserActive;
 }
 
 /** The pause between two requests: `everyMs`, or longer on a dashboard that nobody uses. */
 export function useInterval<T extends number | undefined>(everyMs: T): T | number {
-  return useSession().isAttended || everyMs === undefined ? everyMs : unattendedEveryMs;
+  return useSession().isUserActive || everyMs === undefined ? everyMs : idlePollMs;
 }
 
 /** An answer, and when it came: ms since the epoch. */
-export interface Look<T> {
+export interface Polled<T> {
   readonly value: T;
   readonly at: number;
 }
@@ -90,11 +90,11 @@ export interface Look<T> {
  * that is opened again continues it. A history is about one shard, and begins again for another.
  */
 export function historyHook<T, H>(
-  add: (history: readonly H[], before: Look<T>, now: Look<T>) => readonly H[],
+  add: (history: readonly H[], before: Polled<T>, now: Polled<T>) => readonly H[],
 ) {
   const kept = new WeakMap<
     Timberline,
-    { readonly history: readonly H[]; readonly last: Look<T>; readonly shard: string }
+    { readonly history: readonly H[]; readonly last: Polled<T>; readonly shard: string }
   >();
   return (answer: T | undefined, shard = "0"): readonly H[] => {
     const { client } = useSession();
@@ -108,8 +108,8 @@ export function historyHook<T, H>(
   };
 }
 
-/** The parts of the address within the dashboard: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
-export function useAddress(): readonly string[] {
+/** The parts of the URL's fragment: `["logs", "a/b"]` for `#/logs/a%2Fb`. */
+export function useRoute(): readonly string[] {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
     const follow = (): void => setHash(location.hash);
@@ -119,7 +119,7 @@ export function useAddress(): readonly string[] {
   return hash.replace(/^#\/?/, "").split("/").map(decoded);
 }
 
-/** Decodes a part of the address, which a person may have typed wrongly. */
+/** Decodes a part of the fragment, which a person may have typed wrongly. */
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);

@@ -4,10 +4,10 @@
  */
 
 /** How often the nodes are asked how they are, ms: in the view that shows them, and in the other views. */
-export const watchMs = { nodes: 1_000, others: 5_000 };
+export const statusPollMs = { nodes: 1_000, others: 5_000 };
 
 /** The dashboard counts as used for this long after the last key or move of the pointer. */
-export const attendedMs = 600_000;
+export const idleAfterMs = 600_000;
 
-/** How often a page that nobody uses repeats its requests. */
-export const unattendedEveryMs = 60_000;
+/** How often an idle dashboard repeats its requests. */
+export const idlePollMs = 60_000;

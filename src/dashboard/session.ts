@@ -18,9 +18,9 @@ export interface Access {
 
 interface Session extends Access {
   /** Somebody has used the dashboard lately. */
-  readonly isAttended: boolean;
+  readonly isUserActive: boolean;
   /** Since when the API has not answered, ms since the epoch; null: it answers. */
-  readonly silentSince: number | null;
+  readonly offlineSince: number | null;
 }
 
 export const Session = createContext<Session | null>(null);
@@ -73,4 +73,4 @@ export function messageOf(error: unknown): string {
 }
 
 /** The address of a log. Its name may contain anything. */
-export const logAddress = (name: string): string => `#/logs/${encodeURIComponent(name)}`;
+export const logHref = (name: string): string => `#/logs/${encodeURIComponent(name)}`;

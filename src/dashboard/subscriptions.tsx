@@ -2,7 +2,7 @@ import type { SubscriptionListed } from "../client/subscription.ts";
 import { wokenBy } from "../client/wording/subscriptions.ts";
 import { span, visible } from "../client/wording/text.ts";
 import { useClusterNow } from "./cluster-now.tsx";
-import { useAnswer } from "./hooks.ts";
+import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import { type Column, Failure, Table } from "./widgets.tsx";
 
@@ -10,7 +10,7 @@ import { type Column, Failure, Table } from "./widgets.tsx";
 export function Subscriptions() {
   const { client } = useSession();
   const unhealthy = useClusterNow().value?.unhealthySubscriptions ?? [];
-  const { value, error, again } = useAnswer(
+  const { value, error, refetch } = useQuery(
     (signal) => client.subscriptions({ signal }),
     unhealthy.map(({ id, state }) => `${id} ${state}`).join(),
   );
@@ -29,7 +29,7 @@ export function Subscriptions() {
     <>
       <div class="row">
         <h1 class="grow">Subscriptions</h1>
-        <button type="button" onClick={again}>
+        <button type="button" onClick={refetch}>
           Refresh
         </button>
       </div>

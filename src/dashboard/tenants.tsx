@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
 import { tenantColumns, tenantName } from "../client/wording/settings.ts";
-import { useAnswer } from "./hooks.ts";
+import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import {
   type Change,
@@ -24,17 +24,17 @@ export function Tenants() {
   const { client, prefix: own, allows } = useSession();
   const cluster = client.cluster();
   const [prefix, setPrefix] = useState(own);
-  const { value, error, again } = useAnswer(
+  const { value, error, refetch } = useQuery(
     async (signal) => ({ tenants: await find(cluster, prefix, signal), at: Date.now() }),
     prefix,
   );
   const lookUp = submitTo((fields) => {
     setPrefix(fields.prefix || own);
-    again();
+    refetch();
   });
   const limitButton = (tenant: Tenant) =>
     allows("admin") &&
-    tenant.prefix !== "" && <ChangeButton change={limit(cluster, tenant)} onDone={again} />;
+    tenant.prefix !== "" && <ChangeButton change={limit(cluster, tenant)} onDone={refetch} />;
   return (
     <>
       <h1>Tenants</h1>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { measures, Reading } from "../../src/dashboard/rates/measures.ts";
+import { measures, Scrape } from "../../src/dashboard/rates/measures.ts";
 
 /** The metrics of a member: a number for each name, which may have more labels. */
 const member = (node: number, values: Readonly<Record<string, number>>): string =>
@@ -21,7 +21,7 @@ const appends = (short: number, long: number, longest: number) => ({
 /** What a chart shows after 2 s. */
 function shown(name: string, before: string, now: string) {
   const measure = measures.find((candidate) => candidate.name.startsWith(name));
-  return measure?.of(new Reading(before), new Reading(now), 2);
+  return measure?.of(new Scrape(before), new Scrape(now), 2);
 }
 
 test("a rate is how fast a counter grows, and nothing for a member that did not answer both times", () => {
@@ -59,5 +59,5 @@ test("a reading has only the nodes of its shard", () => {
   const inShard = (id: string, requests: number): string =>
     member(1, { up: 1, requests }).replaceAll(",node=", `,shard="${id}",node=`);
   const text = inShard("0", 3) + inShard("8", 5);
-  expect(["0", "8"].map((id) => new Reading(text, id).sum("requests", "1"))).toEqual([3, 5]);
+  expect(["0", "8"].map((id) => new Scrape(text, id).sum("requests", "1"))).toEqual([3, 5]);
 });

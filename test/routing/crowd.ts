@@ -5,13 +5,13 @@ import type { AnswerOf } from "../../src/protocol/transport/answers.ts";
 import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/protocol/transport/requests.ts";
 import { createApi } from "../../src/routing/context.ts";
 import type { AskOptions, World } from "../../src/routing/world.ts";
-import { StandInCache } from "../../src/tools/strict/cache.ts";
+import { SimulatedCache } from "../../src/tools/strict/cache.ts";
 import { answerMiss, type PageCache } from "../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../src/worker/timberline.ts";
 import { FakeNodes } from "../worker/api/fake-nodes.ts";
 
 /** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */
-export function withCache(world: World, env: Partial<Env>, cache = new StandInCache(world.now)) {
+export function withCache(world: World, env: Partial<Env>, cache = new SimulatedCache(world.now)) {
   const api = createApi(world);
   const TimberlineCache: PageCache = {
     fetch: (request) => cache.fetch(request, () => answerMiss(request, env as Env, api, async () => null)),

@@ -68,11 +68,15 @@ async function parametersOf(data: string): Promise<readonly Omit<Member, "progra
   return addresses.map(({ name, client, peer }) => ({
     url: client,
     parameters: [
-      ...["--name", name, "--data-dir", join(data, name), "--log-level", "error"],
-      ...["--listen-client-urls", client, "--advertise-client-urls", client],
-      ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-      ...["--initial-cluster", cluster],
-    ],
+      ["--name", name],
+      ["--data-dir", join(data, name)],
+      ["--log-level", "error"],
+      ["--listen-client-urls", client],
+      ["--advertise-client-urls", client],
+      ["--listen-peer-urls", peer],
+      ["--initial-advertise-peer-urls", peer],
+      ["--initial-cluster", cluster],
+    ].flat(),
   }));
 }
 

@@ -46,11 +46,19 @@ async function startNats(data: string): Promise<Server> {
   for (const name of ["a", "b", "c"]) servers.push({ name, port: await getPort(), route: await getPort() });
   const routes = servers.map(({ route }) => `nats://127.0.0.1:${route}`).join(",");
   const programs = servers.map(({ name, port, route }) =>
-    startProgram("nats-server", [
-      ...["--name", name, "--addr", "127.0.0.1", "--port", String(port)],
-      ...["--cluster_name", "bench", "--cluster", `nats://127.0.0.1:${route}`, "--routes", routes],
-      ...["--jetstream", "--store_dir", join(data, name)],
-    ]),
+    startProgram(
+      "nats-server",
+      [
+        ["--name", name],
+        ["--addr", "127.0.0.1"],
+        ["--port", String(port)],
+        ["--cluster_name", "bench"],
+        ["--cluster", `nats://127.0.0.1:${route}`],
+        ["--routes", routes],
+        ["--jetstream"],
+        ["--store_dir", join(data, name)],
+      ].flat(),
+    ),
   );
   const urls = servers.map(({ name, port }) => [name, `127.0.0.1:${port}`] as const);
   const leader = await createStream(urls.map(([, url]) => url));

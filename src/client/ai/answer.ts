@@ -182,12 +182,12 @@ export class Writer {
   #append(json: unknown): void {
     if (this.#ending !== null) return;
     // The producer would go on after a piece that it can't store, and leave a gap.
-    const giveUp = (error: unknown) => {
+    const abandon = (error: unknown) => {
       this.#lose(error);
       this.fail(error);
     };
     try {
-      for (const record of recordsOf(json)) this.#producer.append(record).catch(giveUp);
+      for (const record of recordsOf(json)) this.#producer.append(record).catch(abandon);
     } catch (error) {
       this.fail(error);
     }

@@ -92,7 +92,7 @@ class Viewer {
   async fetch(url: string, init: RequestInit): Promise<Response> {
     const signal = init.signal ?? new AbortController().signal;
     const before = this.#shown;
-    const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#look(url, init, before);
+    const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#resume(url, init, before);
     const found = asked.then((response) => shownIn(response, init));
     this.#shown = found.then((shown) => shown ?? before).catch(() => before);
     const shown = await within(found, signal);
@@ -132,7 +132,7 @@ class Viewer {
   }
 
   /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
-  async #look(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
+  async #resume(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     if (shown?.isComplete === true) return this.#send(url, init);
     const query = shown === null ? this.#loaded : positionQuery(shown).replace(/\d+$/, "0");

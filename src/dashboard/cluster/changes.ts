@@ -1,13 +1,13 @@
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
-import type { Look } from "../hooks.ts";
+import type { Polled } from "../hooks.ts";
 
 const minuteMs = 60_000;
 
 /** When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll adds at most one. */
 export function withElections(
   times: readonly number[],
-  before: Look<ClusterStatus>,
-  now: Look<ClusterStatus>,
+  before: Polled<ClusterStatus>,
+  now: Polled<ClusterStatus>,
 ): readonly number[] {
   const recent = times.filter((at) => at > now.at - minuteMs);
   return now.value.term > before.value.term ? [...recent, now.at] : recent;

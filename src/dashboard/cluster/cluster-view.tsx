@@ -1,8 +1,8 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
-import { nodeMs, ShardChoice, useClusterNow, Verdict } from "../cluster-now.tsx";
-import { type Asked, historyHook, type Look, useAnswer } from "../hooks.ts";
-import { watchMs } from "../intervals.ts";
+import { HealthBanner, nodeTimeoutMs, ShardChoice, useClusterNow } from "../cluster-now.tsx";
+import { historyHook, type Polled, type Query, useQuery } from "../hooks.ts";
+import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
 import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx";
 import { changesBetween, withElections } from "./changes.ts";
@@ -46,7 +46,7 @@ export function ClusterView() {
         {whole?.shards === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />
-      <Verdict elections={elections.length} />
+      <HealthBanner elections={elections.length} />
       <SplitProgress />
       {whole?.shards && (
         <>
@@ -73,14 +73,14 @@ export function ClusterView() {
 }
 
 /** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
-function useShardStatus(): Partial<Asked<ClusterStatus | undefined>> {
+function useShardStatus(): Partial<Query<ClusterStatus | undefined>> {
   const { client } = useSession();
   const { value: whole, shard } = useClusterNow();
-  const { value, error } = useAnswer(
+  const { value, error } = useQuery(
     async (signal) =>
-      shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeMs, signal }),
+      shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeTimeoutMs, signal }),
     shard,
-    shard === "0" ? undefined : watchMs.nodes,
+    shard === "0" ? undefined : statusPollMs.nodes,
   );
   if (shard === "0") return { value: whole };
   // The answer about the shard that was chosen before must not be shown, or acted on.
@@ -105,14 +105,14 @@ const shardColumns: readonly Column<ShardSummary>[] = [
 
 function withChanges(
   changes: readonly Change[],
-  before: Look<ClusterStatus>,
-  now: Look<ClusterStatus>,
+  before: Polled<ClusterStatus>,
+  now: Polled<ClusterStatus>,
 ): readonly Change[] {
   const fresh = changesBetween(before.value, now.value).map((text) => ({ text, at: now.at }));
   return fresh.length === 0 ? changes : [...fresh.reverse(), ...changes].slice(0, changesMax);
 }
 
-/** The reasons for a hand-over, in words. */
+/** The reasons for a leadership transfer, in words. */
 const causes = { writers: "most appends enter near it", request: "someone asked for it" } as const;
 
 interface ChangesProps {
@@ -142,7 +142,7 @@ function Changes({ changes, status }: ChangesProps) {
           </li>
         ))}
       </ol>
-      {/* The hand-over may have failed, or there may have been an election since. */}
+      {/* The transfer may have failed, or there may have been an election since. */}
       {lastTransfer !== null && lastTransfer.to === leader && (
         <p class="soft">
           Node {leader} took over <Time at={lastTransfer.at} />, because {causes[lastTransfer.cause]}.

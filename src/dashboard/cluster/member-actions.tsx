@@ -15,7 +15,7 @@ interface ChangeProps {
 export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
   const { id, region, state, role, part } = member;
   const { client, allows } = useSession();
-  const { again } = useClusterNow();
+  const { refetch } = useClusterNow();
   const change = useChange(status);
   const isChanging = status.configuration?.state !== "stable";
   const others = status.members.filter((other) => other !== member);
@@ -41,13 +41,13 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     run: () => change({ remove: [id] }),
   };
   return allows("admin") ? (
-    <Menu of={`node ${id}`} changes={[makeLeader, replace, remove]} onDone={again} />
+    <Menu of={`node ${id}`} changes={[makeLeader, replace, remove]} onDone={refetch} />
   ) : null;
 }
 
 /** Adds a node. */
 export function AddMember({ status }: ChangeProps) {
-  const { again } = useClusterNow();
+  const { refetch } = useClusterNow();
   const change = useChange(status);
   const add = {
     name: "Add a node",
@@ -56,7 +56,7 @@ export function AddMember({ status }: ChangeProps) {
     isDisabled: status.configuration?.state !== "stable",
     run: (fields: Fields) => change({ add: [{ region: fields.region as Region }] }),
   };
-  return useSession().allows("admin") ? <ChangeButton change={add} onDone={again} /> : null;
+  return useSession().allows("admin") ? <ChangeButton change={add} onDone={refetch} /> : null;
 }
 
 /** Changes the members, but only if the configuration is still the one that the person has seen. */

@@ -2,7 +2,7 @@ import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-
 import { storageShare } from "../../client/wording/health.ts";
 import { regionNames } from "../../client/wording/settings.ts";
 import { percent, size } from "../../client/wording/text.ts";
-import type { Look } from "../hooks.ts";
+import type { Polled } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";
 
@@ -88,8 +88,8 @@ const ratesMax = 120;
 /** Adds how fast each node wrote between two polls. */
 export function withRates(
   rates: readonly Rates[],
-  before: Look<ClusterStatus>,
-  now: Look<ClusterStatus>,
+  before: Polled<ClusterStatus>,
+  now: Polled<ClusterStatus>,
 ): readonly Rates[] {
   const seconds = (now.at - before.at) / 1_000;
   const earlier = new Map(before.value.members.map(({ id, lastIndex }) => [id, lastIndex]));

@@ -8,7 +8,7 @@ import { ChangeButton } from "../widgets.tsx";
 /** Splits the shard whose nodes the status shows. */
 export function SplitShard({ status }: { readonly status: ClusterStatus }) {
   const { client, allows } = useSession();
-  const { again } = useClusterNow();
+  const { refetch } = useClusterNow();
   const { shard, split, configuration } = status;
   const change = {
     name: "Split",
@@ -17,7 +17,7 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
     isDisabled: split !== undefined || configuration?.state !== "stable",
     run: () => client.cluster().split({ shard }),
   };
-  return allows("admin") ? <ChangeButton change={change} onDone={again} /> : null;
+  return allows("admin") ? <ChangeButton change={change} onDone={refetch} /> : null;
 }
 
 /** How far the splits of all shards are. It says nothing that may no longer be true. */

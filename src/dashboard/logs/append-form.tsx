@@ -59,9 +59,9 @@ export function AppendForm({ log }: { readonly log: Log }) {
 
 /** What an append waits for, as far as the dashboard knows. The client retries the append for a minute. */
 function useWaiting(): string {
-  const { silentSince } = useSession();
+  const { offlineSince } = useSession();
   const { isLeaderless } = useClusterNow();
-  if (silentSince !== null) return "Not confirmed yet: the API does not answer. The dashboard tries again.";
+  if (offlineSince !== null) return "Not confirmed yet: the API does not answer. The dashboard tries again.";
   if (isLeaderless) return "Not confirmed yet: the cluster has no leader. The dashboard tries again.";
   return "Waiting until a majority of the nodes has it …";
 }

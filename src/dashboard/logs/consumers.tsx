@@ -2,7 +2,7 @@ import type { ConsumerState } from "../../client/consumer.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import { trimmedText } from "../../client/wording/settings.ts";
-import { useAnswer } from "../hooks.ts";
+import { useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { type Change, ChangeButton, type Column, Failure, Field, Table, Time } from "../widgets.tsx";
 
@@ -16,7 +16,7 @@ interface ConsumersProps {
 
 /** How far the workers of a log are, and which one has the lease; nothing if the log has no consumers. */
 export function Consumers({ log, description: { earliest, tail } }: ConsumersProps) {
-  const { value, error, again } = useAnswer(
+  const { value, error, refetch } = useQuery(
     (signal) => Array.fromAsync(log.consumers({ consistency: "local", signal })),
     log.name,
     everyMs,
@@ -37,7 +37,7 @@ export function Consumers({ log, description: { earliest, tail } }: ConsumersPro
     { title: "Worker", cell: workerOf },
     {
       class: "acts",
-      cell: (consumer) => mayMove && <ChangeButton change={move(log, consumer)} onDone={again} />,
+      cell: (consumer) => mayMove && <ChangeButton change={move(log, consumer)} onDone={refetch} />,
     },
   ];
   return (

@@ -1,7 +1,7 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription, Retention } from "../../client/log-description.ts";
 import { timeUnits, unitOf } from "../../client/wording/text.ts";
-import { type Access, logAddress } from "../session.ts";
+import { type Access, logHref } from "../session.ts";
 import { type Change, Field, type Fields, limitField, limitIn } from "../widgets.tsx";
 
 /** What can be done to a whole log, as far as the token allows it. */
@@ -27,7 +27,7 @@ const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
   ),
   run: async ({ name = "", position }) => {
     await log.fork(name.trim(), { until: Number(position) });
-    location.hash = logAddress(name.trim());
+    location.hash = logHref(name.trim());
   },
 });
 

@@ -4,8 +4,8 @@ import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { retentionText } from "../../client/wording/settings.ts";
 import { exactSpan, size } from "../../client/wording/text.ts";
-import { type Asked, useAnswer } from "../hooks.ts";
-import { logAddress, useSession } from "../session.ts";
+import { type Query, useQuery } from "../hooks.ts";
+import { logHref, useSession } from "../session.ts";
 import { Fact, Failure, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
 import { Consumers } from "./consumers.tsx";
@@ -19,17 +19,17 @@ const everyMs = 2_000;
 /** One log. */
 export function LogView({ name }: { readonly name: string }) {
   const log = useSession().client.log(name);
-  const asked = useAnswer((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
-  if (asked.value !== undefined) return <FoundLog {...asked} value={asked.value} />;
+  const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
+  if (query.value !== undefined) return <FoundLog {...query} value={query.value} />;
   return (
     <>
       <Title name={name} />
-      <Failure of={asked.error} />
+      <Failure of={query.error} />
     </>
   );
 }
 
-function FoundLog({ value, error, again }: Asked<LogDescription> & { readonly value: LogDescription }) {
+function FoundLog({ value, error, refetch }: Query<LogDescription> & { readonly value: LogDescription }) {
   const session = useSession();
   const log = session.client.log(value.name);
   const reading = useRecords(log, value);
@@ -37,7 +37,7 @@ function FoundLog({ value, error, again }: Asked<LogDescription> & { readonly va
   return (
     <>
       <Title name={log.name}>
-        <Menu of={log.name} changes={changesOf(log, description, session)} onDone={again} />
+        <Menu of={log.name} changes={changesOf(log, description, session)} onDone={refetch} />
       </Title>
       <Failure of={error} />
       <Facts of={description} />
@@ -90,7 +90,7 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
 
 /** The log's snapshot; nothing if it has none. It may be large, so it is asked for only once. */
 function SnapshotOf({ log }: { readonly log: Log }) {
-  const { value, error } = useAnswer(async (signal) => {
+  const { value, error } = useQuery(async (signal) => {
     const snapshot = await log.snapshot({ consistency: "local", signal });
     return snapshot && shownOf({ ...snapshot, seq: snapshot.before, headers: {} });
   }, log.name);
@@ -117,7 +117,7 @@ const forksMax = 100;
 function Forks({ of: log }: { readonly of: LogDescription }) {
   const { client } = useSession();
   const query = { forksOf: log.name, limit: forksMax, consistency: "local" } as const;
-  const { value, error } = useAnswer(
+  const { value, error } = useQuery(
     (signal) => Promise.all([sourcesOf(client, log, signal), client.logsPage({ ...query, signal })]),
     log.name,
   );
@@ -179,7 +179,7 @@ function LogName({ of: name }: { readonly of: string }) {
 /** A link to a log. */
 export function LogLink({ to: name }: { readonly to: string }) {
   return (
-    <a href={logAddress(name)}>
+    <a href={logHref(name)}>
       <LogName of={name} />
     </a>
   );

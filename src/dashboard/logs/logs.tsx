@@ -3,8 +3,8 @@ import type { LogDescription } from "../../client/log-description.ts";
 import type { LogsPage } from "../../client/timberline.ts";
 import { retentionText } from "../../client/wording/settings.ts";
 import { rounded, size } from "../../client/wording/text.ts";
-import { type Asked, useAnswer } from "../hooks.ts";
-import { logAddress, url, useSession } from "../session.ts";
+import { type Query, useQuery } from "../hooks.ts";
+import { logHref, url, useSession } from "../session.ts";
 import { ChangeButton, Check, type Column, Failure, Field, type Fields, Table, Time } from "../widgets.tsx";
 import { RetentionFields, retentionIn } from "./log-actions.tsx";
 import { LogLink, LogView } from "./log-view.tsx";
@@ -208,7 +208,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
       if (!(await log.create(fields.json ? { contentType: "application/json" } : {})).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
       await log.create({ retention: retentionIn(fields) });
-      location.hash = logAddress(name);
+      location.hash = logHref(name);
     },
   };
   return allows("admin", prefix) ? <ChangeButton change={create} /> : null;
@@ -217,16 +217,14 @@ function NewLog({ prefix }: { readonly prefix: string }) {
 type PageAt = (cursor: string | undefined, limit: number) => Promise<LogsPage>;
 
 /** Polls a page of the list. */
-function useLogs(position: ListPosition): Asked<LogsAt> {
+function useLogs(position: ListPosition): Query<LogsAt> {
   const { client } = useSession();
   const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
   const { order, prefix, contains, cursors } = position;
+  const filter = prefix === null ? { contains } : { contains, prefix };
   const ask = async (signal: AbortSignal): Promise<LogsAt> => {
     const pageAt: PageAt = (cursor, limit) =>
-      client.logsPage({
-        ...{ contains, signal, limit, cursor, consistency: "local" },
-        ...(prefix === null ? {} : { prefix }),
-      });
+      client.logsPage({ ...filter, cursor, limit, consistency: "local", signal });
     const page =
       order === "name"
         ? await pageAt(cursors.at(-1), pageSize)
@@ -241,11 +239,11 @@ function useLogs(position: ListPosition): Asked<LogsAt> {
     before.current = new Map(logs.map(({ name, tail }) => [name, { tail, at }]));
     return { ...page, logs, position };
   };
-  return useAnswer(ask, position, everyMs[order]);
+  return useQuery(ask, position, everyMs[order]);
 }
 
 /**
- * The page that begins at position `start` in this order. Its cursor is the position at which the next page begins. It needs all
+ * The page that begins at the offset `start` in this order. Its cursor is the offset at which the next page begins. It needs all
  * logs, because the API sorts only by name.
  */
 async function sortedPage(pageAt: PageAt, order: "size" | "change", start: number): Promise<LogsPage> {

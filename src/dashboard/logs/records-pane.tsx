@@ -11,10 +11,10 @@ import { Check, Failure, submitTo } from "../widgets.tsx";
 import { contains, RecordItem, type ShownRecord, shownOf } from "./record-item.tsx";
 
 /** The records of a log: as they come, or from any position. */
-export function RecordsPane(reading: Reading) {
+export function RecordsPane(view: RecordsView) {
   const [filter, setFilter] = useState("");
   const [isOpen, setOpen] = useState(false);
-  const { kind, records, error, isClosed, go } = reading;
+  const { kind, records, error, isClosed, go } = view;
   const isLive = kind === "live";
   const shown = filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
   const list = useScrolling(records, kind !== "page");
@@ -22,7 +22,7 @@ export function RecordsPane(reading: Reading) {
     <section aria-labelledby="records">
       <div class="row tools">
         <h2 id="records">Records</h2>
-        <State {...reading} />
+        <State {...view} />
         <button
           type="button"
           onClick={() => go({ kind: isLive ? "paused" : "live" })}
@@ -30,7 +30,7 @@ export function RecordsPane(reading: Reading) {
         >
           {isLive ? "Pause" : "Follow"}
         </button>
-        <Moves {...reading} />
+        <Paging {...view} />
         <span class="soft grow" role="status">
           {filter !== "" && `${shown.length} of ${count(records.length, "record")}`}
         </span>
@@ -42,7 +42,7 @@ export function RecordsPane(reading: Reading) {
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
         <Check label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
-        <GoTo {...reading} />
+        <GoTo {...view} />
       </div>
       <Failure of={error} />
       <div class="box records" ref={list}>
@@ -53,7 +53,7 @@ export function RecordsPane(reading: Reading) {
             ))}
           </ol>
         ) : (
-          <p class="soft">{emptyText(reading, filter)}</p>
+          <p class="soft">{emptyText(view, filter)}</p>
         )}
       </div>
     </section>
@@ -80,7 +80,7 @@ function useScrolling(records: readonly unknown[], isFollowed: boolean) {
 }
 
 /** The buttons for earlier and later records. */
-function Moves({ records, kind, description: { earliest, tail }, go }: Reading) {
+function Paging({ records, kind, description: { earliest, tail }, go }: RecordsView) {
   const first = records[0]?.seq ?? 0;
   const next = (records.at(-1)?.seq ?? tail) + 1;
   const goEarlier = (): void => go({ kind: "page", from: Math.max(0, first - pageSize), until: first });
@@ -98,25 +98,25 @@ function Moves({ records, kind, description: { earliest, tail }, go }: Reading) 
 }
 
 /** Whether new records appear by themselves, as far as the dashboard knows. */
-function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: Reading) {
-  const { silentSince } = useSession();
+function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: RecordsView) {
+  const { offlineSince } = useSession();
   const { isLeaderless } = useClusterNow();
   if (isClosed) return <span class="state">closed</span>;
   if (kind !== "live") return <span class="state">{kind === "paused" ? "paused" : "not live"}</span>;
-  if (silentSince !== null) return <span class="state warning">not connected</span>;
+  if (offlineSince !== null) return <span class="state warning">not connected</span>;
   if (isLeaderless) return <span class="state warning">no leader: these may not be the newest</span>;
   if (!isLoaded && earliest < tail) return <span class="state">waiting for records</span>;
   return <span class="state live">live</span>;
 }
 
-function emptyText({ kind, records, isLoaded, description }: Reading, filter: string): string {
+function emptyText({ kind, records, isLoaded, description }: RecordsView, filter: string): string {
   if (filter !== "" && records.length > 0) return `None of these records contains “${filter}”.`;
   if (description.earliest === description.tail) return "The log has no records now.";
   return isLoaded && kind === "page" ? "There is no record from there on." : "";
 }
 
 /** Goes to a record by its number, or to the first record since a given time. */
-function GoTo({ go }: Reading) {
+function GoTo({ go }: RecordsView) {
   const check = (input: HTMLInputElement): void =>
     input.setCustomValidity(
       positionIn(input.value) === null ? "A number, or a time like 2026-01-31 08:00" : "",
@@ -179,7 +179,7 @@ type Show = (part: Partial<Shown>) => void;
 
 const notLoaded = { isLoaded: false, isClosed: false, error: undefined };
 
-interface Reading extends Shown {
+interface RecordsView extends Shown {
   readonly kind: Viewport["kind"];
   /** The description of the log, updated from the live records. */
   readonly description: LogDescription;
@@ -187,7 +187,7 @@ interface Reading extends Shown {
 }
 
 /** The records of a log that a person reads, and the moves to other records. Any node serves them, even without a leader. */
-export function useRecords(log: Log, description: LogDescription): Reading {
+export function useRecords(log: Log, description: LogDescription): RecordsView {
   const [viewport, setViewport] = useState<Viewport>({ kind: "live" });
   const [shown, setShown] = useState<Shown>({ records: [], ...notLoaded });
   useEffect(() => {

@@ -55,12 +55,12 @@ function Plot({ lines, points, onPoint }: PlotProps) {
   const valuesOf = (line: string) => points.map(({ values }) => values[line] ?? null);
   const data: UPlot.AlignedData = [points.map(({ at }) => at), ...lines.map(valuesOf)];
   useEffect(() => {
-    const home = container.current;
-    if (home === null) return;
-    const created = new UPlot(optionsFor(home, { lines, onPoint }), data, home);
+    const parent = container.current;
+    if (parent === null) return;
+    const created = new UPlot(optionsFor(parent, { lines, onPoint }), data, parent);
     plot.current = created;
-    const resized = new ResizeObserver(() => created.setSize(sizeOf(home)));
-    resized.observe(home);
+    const resized = new ResizeObserver(() => created.setSize(sizeOf(parent)));
+    resized.observe(parent);
     return () => {
       resized.disconnect();
       created.destroy();
@@ -80,18 +80,20 @@ function textOf(value: number | null | undefined): string {
 const timeWidth = 52;
 
 /** The style sheet says how high a plot is. */
-const sizeOf = (home: HTMLElement) => ({ width: home.clientWidth, height: home.clientHeight });
+const sizeOf = (parent: HTMLElement) => ({ width: parent.clientWidth, height: parent.clientHeight });
 
-function optionsFor(home: HTMLElement, { lines, onPoint }: Omit<PlotProps, "points">): UPlot.Options {
+function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "points">): UPlot.Options {
   // The colours come from the style sheet, in light and dark.
   const colourOf = (selector: string) => () => {
-    const element = home.parentElement?.querySelector(selector);
+    const element = parent.parentElement?.querySelector(selector);
     return element ? getComputedStyle(element).color : "";
   };
-  const grid = { stroke: () => getComputedStyle(home).borderColor, width: 1 };
+  const grid = { stroke: () => getComputedStyle(parent).borderColor, width: 1 };
   const axis = { stroke: colourOf(".plot"), grid, ticks: { show: false }, font: "11px system-ui" };
   return {
-    ...{ ...sizeOf(home), legend: { show: false }, padding: [8, timeWidth / 2, 0, 0] },
+    ...sizeOf(parent),
+    legend: { show: false },
+    padding: [8, timeWidth / 2, 0, 0],
     cursor: { y: false, drag: { x: false }, points: { size: 6 }, sync: { key: "rates" } },
     scales: {
       x: { range: (_, min, max) => spanOf(min, max) },

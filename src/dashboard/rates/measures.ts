@@ -4,7 +4,7 @@ export type Values = Readonly<Record<string, number | null>>;
 /** What one chart shows. */
 interface Measure {
   readonly name: string;
-  readonly of: (before: Reading, now: Reading, seconds: number) => Values;
+  readonly of: (before: Scrape, now: Scrape, seconds: number) => Values;
 }
 
 /** The charts, in this order. */
@@ -18,7 +18,7 @@ export const measures: readonly Measure[] = [
   { name: "Refusals and failures a second", of: rate("refusals_total", "failures_total") },
   {
     name: "Elections begun",
-    of: (before, now) => ofNodes(now, (node) => grown("elections_total", before, now, node)),
+    of: (before, now) => ofNodes(now, (node) => increase("elections_total", before, now, node)),
   },
   { name: "Requests in flight", of: (_, now) => ofNodes(now, (node) => now.sum("requests", node)) },
   { name: "Storage, MB", of: (_, now) => ofNodes(now, (node) => inMb(now.sum("storage_bytes", node))) },
@@ -30,7 +30,7 @@ const total = (values: readonly (number | null)[]): number =>
   values.reduce<number>((sum, one) => sum + (one ?? 0), 0);
 
 /** A line for each node, even if it does not answer. */
-function ofNodes(now: Reading, show: (node: string) => number | null): Values {
+function ofNodes(now: Scrape, show: (node: string) => number | null): Values {
   return Object.fromEntries(now.of("up").map(({ node }) => [`node ${node}`, show(node)]));
 }
 
@@ -38,13 +38,13 @@ function ofNodes(now: Reading, show: (node: string) => number | null): Values {
 function rate(...counters: readonly string[]): Measure["of"] {
   return (before, now, seconds) =>
     ofNodes(now, (node) => {
-      const all = counters.map((counter) => grown(counter, before, now, node));
+      const all = counters.map((counter) => increase(counter, before, now, node));
       return all.includes(null) ? null : total(all) / seconds;
     });
 }
 
 /** How much a counter has grown; null: the node did not answer both times. It begins at 0 again when the node's object restarts. */
-function grown(counter: string, before: Reading, now: Reading, node: string, le?: string): number | null {
+function increase(counter: string, before: Scrape, now: Scrape, node: string, le?: string): number | null {
   const [from, to] = [before.sum(counter, node, le), now.sum(counter, node, le)];
   if (from === null || to === null) return null;
   return to < from ? to : to - from;
@@ -53,23 +53,23 @@ function grown(counter: string, before: Reading, now: Reading, node: string, le?
 /** The time within which half of the requests were served, and 99 of 100. */
 function quantiles(histogram: string): Measure["of"] {
   return (before, now) => {
-    const ranges = grownRanges(`${histogram}_bucket`, before, now);
-    return { p50: quantile(0.5, ranges), p99: quantile(0.99, ranges) };
+    const buckets = bucketIncreases(`${histogram}_bucket`, before, now);
+    return { p50: quantile(0.5, buckets), p99: quantile(0.99, buckets) };
   };
 }
 
 /** A bucket of a histogram: how many new durations lie up to a bound. */
-interface Range {
-  /** The upper bound, s; `Infinity` in the last range. */
+interface Bucket {
+  /** The upper bound, s; `Infinity` in the last bucket. */
   readonly bound: number;
   readonly count: number;
 }
 
 /** The buckets of all nodes together, by rising bound. Each count includes the lower buckets. */
-function grownRanges(name: string, before: Reading, now: Reading): readonly Range[] {
+function bucketIncreases(name: string, before: Scrape, now: Scrape): readonly Bucket[] {
   return Array.from(new Set(now.of(name).map(({ le }) => le)), (le) => ({
     bound: le === "+Inf" ? Number.POSITIVE_INFINITY : Number(le),
-    count: total(now.of("up").map(({ node }) => grown(name, before, now, node, le))),
+    count: total(now.of("up").map(({ node }) => increase(name, before, now, node, le))),
   }));
 }
 
@@ -77,12 +77,12 @@ function grownRanges(name: string, before: Reading, now: Reading): readonly Rang
  * The time within which this share of the durations ended, ms; null: there are none. Like Prometheus, it assumes an even spread
  * within a bucket.
  */
-function quantile(share: number, ranges: readonly Range[]): number | null {
-  const wanted = share * (ranges.at(-1)?.count ?? 0);
+function quantile(share: number, buckets: readonly Bucket[]): number | null {
+  const wanted = share * (buckets.at(-1)?.count ?? 0);
   if (wanted === 0) return null;
-  const at = ranges.findIndex(({ count }) => count >= wanted);
-  const below = ranges[at - 1] ?? { bound: 0, count: 0 };
-  const { bound, count } = ranges[at] ?? below;
+  const at = buckets.findIndex(({ count }) => count >= wanted);
+  const below = buckets[at - 1] ?? { bound: 0, count: 0 };
+  const { bound, count } = buckets[at] ?? below;
   if (bound === Number.POSITIVE_INFINITY) return below.bound * 1_000;
   return (below.bound + ((bound - below.bound) * (wanted - below.count)) / (count - below.count)) * 1_000;
 }
@@ -98,7 +98,7 @@ interface Line {
 }
 
 /** What one answer of `GET /metrics` says about the nodes of one shard. */
-export class Reading {
+export class Scrape {
   readonly shard: string;
   readonly #lines: ReadonlyMap<string, readonly Line[]>;
 

@@ -1,9 +1,9 @@
 import { ShardChoice, useClusterNow } from "../cluster-now.tsx";
-import { historyHook, type Look, useAnswer } from "../hooks.ts";
+import { historyHook, type Polled, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { Failure } from "../widgets.tsx";
 import { Chart } from "./chart.tsx";
-import { measures, Reading, type Values } from "./measures.ts";
+import { measures, Scrape, type Values } from "./measures.ts";
 
 const useSamples = historyHook(withSample);
 
@@ -14,12 +14,12 @@ const everyMs = 1_000;
 export function Rates() {
   const { client } = useSession();
   const { shard } = useClusterNow();
-  const { value: reading, error } = useAnswer(
-    async (signal) => new Reading(await client.cluster().metrics({ signal }), shard),
+  const { value: scrape, error } = useQuery(
+    async (signal) => new Scrape(await client.cluster().metrics({ signal }), shard),
     shard,
     everyMs,
   );
-  const samples = useSamples(reading?.shard === shard ? reading : undefined, shard);
+  const samples = useSamples(scrape?.shard === shard ? scrape : undefined, shard);
   return (
     <>
       <div class="row">
@@ -60,8 +60,8 @@ const gapMs = 10_000;
 /** Adds what has happened between two answers of `GET /metrics`. */
 function withSample(
   samples: readonly Sample[],
-  before: Look<Reading>,
-  now: Look<Reading>,
+  before: Polled<Scrape>,
+  now: Polled<Scrape>,
 ): readonly Sample[] {
   const at = now.at / 1_000;
   const elapsedMs = now.at - before.at;

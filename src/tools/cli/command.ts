@@ -13,7 +13,7 @@ type Definition = (command: Command) => void;
 
 /** An argument or an option, and how its value is found once the command line is parsed. */
 export interface Input<T> {
-  readonly made: Argument | Option;
+  readonly declared: Argument | Option;
   valueIn(command: Command): T;
 }
 
@@ -38,9 +38,9 @@ export function command<Takes extends Inputs>(spec: {
 }): Definition {
   const inputs = Object.entries(spec.takes ?? {});
   return (own) => {
-    for (const [, { made }] of inputs)
-      if (made instanceof Option) own.addOption(made);
-      else own.addArgument(made);
+    for (const [, { declared }] of inputs)
+      if (declared instanceof Option) own.addOption(declared);
+      else own.addArgument(declared);
     if (spec.alias !== undefined) own.alias(spec.alias);
     if (spec.notes !== undefined) own.addHelpText("after", `\n${spec.notes}`);
     addExample(own, spec.example);
@@ -51,16 +51,16 @@ export function command<Takes extends Inputs>(spec: {
   };
 }
 
-/** Defines a command that has other commands below it, in the order of the help. The command `usual` runs if none is named. */
+/** Defines a command that has other commands below it, in the order of the help. The command `fallback` runs if none is named. */
 export function commandSet(
   about: string,
   commands: Readonly<Record<string, Definition>>,
-  usual?: string,
+  fallback?: string,
 ): Definition {
   return (parent) => {
     parent.description(about);
     for (const [name, define] of Object.entries(commands))
-      define(parent.command(name, { isDefault: name === usual }));
+      define(parent.command(name, { isDefault: name === fallback }));
   };
 }
 
@@ -70,15 +70,15 @@ export function addExample(command: Command, example = ""): void {
 }
 
 /** A function that turns a text into a value, or a list of the allowed texts. */
-type Reader<T> = ((text: string) => T) | readonly T[];
+type Parser<T> = ((text: string) => T) | readonly T[];
 
-function setReader(input: Argument | Option, read: Reader<unknown> | undefined): void {
-  if (Array.isArray(read)) input.choices(read);
-  if (typeof read === "function") input.argParser(input.variadic ? eachBy(read) : read);
+function setParser(input: Argument | Option, parse: Parser<unknown> | undefined): void {
+  if (Array.isArray(parse)) input.choices(parse);
+  if (typeof parse === "function") input.argParser(input.variadic ? eachBy(parse) : parse);
 }
 
-function eachBy(read: (text: string) => unknown) {
-  return (text: string, earlier: unknown): unknown => [earlier ?? [], read(text)].flat();
+function eachBy(parse: (text: string) => unknown) {
+  return (text: string, earlier: unknown): unknown => [earlier ?? [], parse(text)].flat();
 }
 
 /** The value of an input with this syntax. `a...` gives a list. */
@@ -88,24 +88,31 @@ type Value<Syntax, T> = Syntax extends `${string}...${string}` ? readonly T[] : 
 export function argument<Syntax extends string, const T = string>(
   syntax: Syntax,
   about: string,
-  read?: Reader<T>,
+  parse?: Parser<T>,
 ): NoInfer<Input<Value<Syntax, Syntax extends `<${string}` | `${string}...]` ? T : T | undefined>>> {
-  const made = new Argument(syntax, about);
-  setReader(made, read);
-  return { made, valueIn: (command) => command.processedArgs[command.registeredArguments.indexOf(made)] };
+  const declared = new Argument(syntax, about);
+  setParser(declared, parse);
+  return {
+    declared,
+    valueIn: (command) => command.processedArgs[command.registeredArguments.indexOf(declared)],
+  };
 }
 
-/** An option: `--flag` or `--name <VALUE>`. `usual` is its default, as a user would write it. */
-export function option<Syntax extends string, const T = string, Usual extends string | undefined = undefined>(
+/** An option: `--flag` or `--name <VALUE>`. `fallback` is its default, as a user would write it. */
+export function option<
+  Syntax extends string,
+  const T = string,
+  Fallback extends string | undefined = undefined,
+>(
   syntax: Syntax,
   about: string,
-  read?: Reader<T>,
-  usual?: Usual,
-): NoInfer<Input<(Syntax extends `${string}>` ? Value<Syntax, T> : true) | Extract<Usual, undefined>>> {
-  const made = new Option(syntax, about);
-  setReader(made, read);
-  if (usual !== undefined) made.default(made.parseArg?.(usual, undefined), usual);
-  return { made, valueIn: (command) => command.getOptionValue(made.attributeName()) };
+  parse?: Parser<T>,
+  fallback?: Fallback,
+): NoInfer<Input<(Syntax extends `${string}>` ? Value<Syntax, T> : true) | Extract<Fallback, undefined>>> {
+  const declared = new Option(syntax, about);
+  setParser(declared, parse);
+  if (fallback !== undefined) declared.default(declared.parseArg?.(fallback, undefined), fallback);
+  return { declared, valueIn: (command) => command.getOptionValue(declared.attributeName()) };
 }
 
 export const log = argument("<log>", "the name of the log");

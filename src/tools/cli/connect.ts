@@ -23,18 +23,18 @@ export interface Client {
 /** The cluster that the options, the environment or the context name. No request is sent. */
 export function connect(given: GlobalOptions = globalOptions): Client {
   const target = targetOf(given);
-  const options = { ...target, onAttempt: tellTrouble(target) };
+  const options = { ...target, onAttempt: reportRetries(target) };
   return { target, timberline: new Timberline(options), connection: new Connection(options) };
 }
 
 /** The status of a cluster; null if there is none. It asks once, and prints nothing. */
-export function glanceAt(target: Target): Promise<ClusterStatus | null> {
+export function tryStatus(target: Target): Promise<ClusterStatus | null> {
   const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
   return cluster.status().catch(() => null);
 }
 
 /** Temporary problems, after which the client tries again. */
-const passing: readonly Problem["kind"][] = [
+const transientProblems: readonly Problem["kind"][] = [
   "unreachable",
   "unexpected-answer",
   "no-leader",
@@ -50,16 +50,16 @@ const passing: readonly Problem["kind"][] = [
  * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
  * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
  */
-function tellTrouble(target: Target): (attempt: Attempt) => void {
-  let isTold = false;
+function reportRetries(target: Target): (attempt: Attempt) => void {
+  let isReported = false;
   let before: unknown;
   let limited = 0;
   const explain = async (): Promise<void> => {
-    const status = await glanceAt(target);
+    const status = await tryStatus(target);
     const isOver = before === undefined;
-    if (status === null || isOver || isTold || !lacksMajority(status)) return;
+    if (status === null || isOver || isReported || !lacksMajority(status)) return;
     say(`${healthOf(status).text} Trying again.`);
-    isTold = true;
+    isReported = true;
   };
   return ({ error, attempt }) => {
     const repeated = attempt === 1 ? undefined : before;
@@ -69,10 +69,10 @@ function tellTrouble(target: Target): (attempt: Attempt) => void {
     before = error;
     if (attempt === 1 && isProblem(error, "no-leader")) void explain();
     if (attempt === 1) return;
-    const isPassing = isProblem(error, ...passing);
-    if (isPassing && !isTold && isProblem(repeated, ...passing))
+    const isTransient = isProblem(error, ...transientProblems);
+    if (isTransient && !isReported && isProblem(repeated, ...transientProblems))
       say(`${repeated.problem.detail} Trying again.`);
-    isTold = isPassing;
+    isReported = isTransient;
   };
 }
 

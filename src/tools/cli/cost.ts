@@ -48,8 +48,8 @@ interface Rates {
 function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
   const followers = nodes - 1;
   // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.
-  const told = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
-  const requests = appendsPerS * (1 + 2 * followers + told);
+  const notified = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
+  const requests = appendsPerS * (1 + 2 * followers + notified);
   return { requests, rows: appendsPerS * nodes, calls: 2 * appendsPerS };
 }
 
@@ -64,8 +64,8 @@ function awake({ appendsPerS, nodes, readers }: Load): Rates {
   const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
   const alarms = 1_000 / (heartbeatMs - Math.min(distanceMs, heartbeatMs) / 2);
   const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
-  const told = readersAtFollowers(nodes, readers);
-  const requests = appendsPerS * (1 + followers + told) + heartbeats * followers + alarms + elections;
+  const notified = readersAtFollowers(nodes, readers);
+  const requests = appendsPerS * (1 + followers + notified) + heartbeats * followers + alarms + elections;
   return { requests, rows: alarms + elections, calls: appendsPerS + heartbeats };
 }
 

@@ -6,7 +6,7 @@ import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../routing/regions.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
-import { carry, delayHeader, type End, network, Path } from "./network.ts";
+import { carry, delayHeader, type Endpoint, network, Path } from "./network.ts";
 import { distancePath, isolateHeader, regionFaults, regionHeader } from "./protocol.ts";
 
 interface Env {
@@ -18,24 +18,24 @@ interface Program {
   fetch(request: Request, env: Env, ctx: ExecutionContext): Response | Promise<Response>;
 }
 
-interface ObjectEnd extends End {
+interface ObjectEndpoint extends Endpoint {
   /** Finds the object among other bindings. */
   stubIn?: (env: Env) => DurableObjectStub;
 }
 
-const objects = new Map<string, ObjectEnd>();
+const objects = new Map<string, ObjectEndpoint>();
 
-function endOf(id: DurableObjectId): ObjectEnd {
+function endpointOf(id: DurableObjectId): ObjectEndpoint {
   const end = objects.get(String(id)) ?? { region: "", isObject: true };
   objects.set(String(id), end);
   return end;
 }
 
 /** The bindings, as `here` reaches them. */
-function seenFrom(here: End, env: Env): Env {
+function seenFrom(here: Endpoint, env: Env): Env {
   const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
     const get: DurableObjectNamespace["get"] = (id, options) => {
-      const end = endOf(id);
+      const end = endpointOf(id);
       // As on Cloudflare, an object stays where its first hint has put it.
       end.region ||= options?.locationHint ?? "";
       end.stubIn ??= (other) => Reflect.get(other, name).get(id, { retry: { maxRetries: 0 } });
@@ -65,7 +65,7 @@ type ObjectClass = new (
 export function distantObject(Near: ObjectClass): ObjectClass {
   return class extends Near {
     constructor(ctx: DurableObjectState, env: Env) {
-      super(ctx, seenFrom(endOf(ctx.id), env));
+      super(ctx, seenFrom(endpointOf(ctx.id), env));
     }
 
     override async fetch(request: Request): Promise<Response> {

@@ -2,7 +2,7 @@ import type { RegionFault } from "./protocol.ts";
 import { roundTripMs } from "./round-trips.ts";
 
 /** One end of a call. */
-export interface End {
+export interface Endpoint {
   /** Empty for an object that no call has given a location hint yet. It is near everything, and no fault hits it. */
   region: string;
   /** Faults hit only objects. */
@@ -25,11 +25,11 @@ const pollMs = 50;
 
 /** One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`. */
 export class Path {
-  readonly #from: End;
-  readonly #to: End;
+  readonly #from: Endpoint;
+  readonly #to: Endpoint;
   #lastArrival = 0;
 
-  constructor(from: End, to: End) {
+  constructor(from: Endpoint, to: Endpoint) {
     this.#from = from;
     this.#to = to;
   }
@@ -76,7 +76,7 @@ export class Path {
   }
 }
 
-const faultAt = ({ region, isObject }: End) => (isObject ? network.faults.get(region) : undefined);
+const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.get(region) : undefined);
 
 /** Tells an object how long a call still travels, ms. */
 export const delayHeader = "Local-Delay";

@@ -4,7 +4,7 @@ import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
 import { compatibilityDate } from "./manifest.ts";
 import { attempt, bearer } from "./requests.ts";
-import { type Runtime, type RuntimeOptions, startRuntime, storageShare } from "./runtime.ts";
+import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
 const REGIONS = ["wnam", "enam", "weur", "eeur", "apac"];
@@ -108,7 +108,7 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
     LOCAL: "on",
     PLAN: "paid",
     PUBLIC_LOGS: "on",
-    STORAGE_MAX_BYTES: String(storageShare(path, options.nodes * shards)),
+    STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
     ...options.vars,
   };
   optionsFrom(vars);
@@ -117,19 +117,19 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
 
 /** Bootstraps the cluster, unless it exists and a leader serves in each shard. */
 async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
-  const patienceMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
-  let deadline = AbortSignal.timeout(patienceMs);
-  let isMade = false;
+  const timeoutMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
+  let deadline = AbortSignal.timeout(timeoutMs);
+  let isBootstrapped = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL("/readyz", url), {}, stopped);
     if (status === 200) return;
     signal?.throwIfAborted();
-    if (!isMade) isMade = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
+    if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
     if (deadline.aborted) {
-      if (onLate === undefined) throw new Error(`No leader after ${patienceMs} ms: ${status} ${text}`);
+      if (onLate === undefined) throw new Error(`No leader after ${timeoutMs} ms: ${status} ${text}`);
       onLate(url);
-      deadline = AbortSignal.timeout(patienceMs);
+      deadline = AbortSignal.timeout(timeoutMs);
     }
     await setTimeout(READY_POLL_MS);
   }

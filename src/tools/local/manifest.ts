@@ -13,7 +13,7 @@ export function honoRanges(): { readonly newest: string; readonly previous: stri
   return { newest, previous };
 }
 
-/** The package.json of this package. It is two folders up, in the sources as in the package. */
+/** The package.json of this package. It is three folders up, in the sources as in the package. */
 export function manifest(): Manifest {
   return JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8")) as Manifest;
 }

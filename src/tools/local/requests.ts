@@ -4,7 +4,7 @@ import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
 
 /** How long one attempt may take, ms: longer than the server tries to find a leader. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
-const PATIENCE_MS = 60_000;
+const RETRY_FOR_MS = 60_000;
 const PAUSE_MS = 50;
 
 /** The header that carries a token; no header if there is no token. */
@@ -17,7 +17,7 @@ export function bearer(token: string | undefined): Headers {
  * the answer, undefined if it has no body. Throws if the cluster refuses the request, or after a minute.
  */
 export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + RETRY_FOR_MS;
   for (;;) {
     const { status, text } = await attempt(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
     if (status >= 200 && status < 300) return (text === "" ? undefined : JSON.parse(text)) as T;
@@ -57,7 +57,7 @@ export async function askOnce<T>(url: URL, token: string | undefined, init: Requ
 }
 
 const POLL_MS = 20;
-const LEADER_PATIENCE_MS = 30_000;
+const LEADER_TIMEOUT_MS = 30_000;
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -68,14 +68,14 @@ export interface Leadership {
 
 /** Waits for a leader, and returns it. `query` may choose a shard. Throws if that takes too long. */
 export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
-  const deadline = performance.now() + LEADER_PATIENCE_MS;
+  const deadline = performance.now() + LEADER_TIMEOUT_MS;
   while (performance.now() < deadline) {
     const status = new URL(`/v1/cluster${query}`, url);
     const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
     if (leader !== null) return { leader, term };
     await setTimeout(POLL_MS);
   }
-  throw new Error(`The cluster had no leader for ${LEADER_PATIENCE_MS} ms`);
+  throw new Error(`The cluster had no leader for ${LEADER_TIMEOUT_MS} ms`);
 }
 
 /** Crashes a node of a local cluster: it loses its memory, and its requests are cut off. */

@@ -192,24 +192,24 @@ function guardRuntime() {
 }
 
 /** Room for the other files that SQLite writes next to a database, bytes. */
-const besideBytes = 16_777_216;
-const shareMin = 1_000_000;
+const journalBytes = 16_777_216;
+const quotaBytesMin = 1_000_000;
 
 /**
  * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a node refuses records
  * before the disk is full, unless other programs fill the disk.
  */
-export function storageShare(directory: string, nodes: number): number {
+export function diskQuota(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
   const used = files.reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
-  const share = Math.floor((freeBytes(directory) + used) / nodes) - besideBytes;
-  return Math.max(shareMin, share);
+  const quota = Math.floor((freeBytes(directory) + used) / nodes) - journalBytes;
+  return Math.max(quotaBytesMin, quota);
 }
 
 /** The free space below which the disk counts as full, bytes. Then a batch may not find room on all nodes. */
 const fullBytes = 4_194_304;
 /** How often the free space is looked at, ms. */
-const lookMs = 1_000;
+const diskPollMs = 1_000;
 
 /** Reports a full disk, because the nodes then just fail. Returns a function that stops watching. */
 function watchDisk(directory: string, tell: (message: string) => void): () => void {
@@ -218,7 +218,7 @@ function watchDisk(directory: string, tell: (message: string) => void): () => vo
     const isFull = existsSync(directory) && freeBytes(directory) < fullBytes;
     if (isFull && !wasFull) tell(`The disk of ${directory} is full. The cluster goes on once there is room.`);
     wasFull = isFull;
-  }, lookMs).unref();
+  }, diskPollMs).unref();
   return () => clearInterval(timer);
 }
 

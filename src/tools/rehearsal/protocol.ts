@@ -15,7 +15,7 @@ export const trialPaths = { probe: "/rehearsal/probe", reset: "/rehearsal/reset"
 export const probedLog = "latency";
 
 /** A request of a client, whose latency is measured. */
-export type Act = "append" | "first" | "linearizable" | "local";
+export type Operation = "append" | "first" | "linearizable" | "local";
 
 /** For a while, all calls to a node and from it hang, or fail at once. */
 export interface Outage {
@@ -27,21 +27,26 @@ export interface Outage {
 }
 
 /**
- * A probe in `region` does one thing, and answers how long that took, ms. If `act` is a number, the probe only calls that node.
+ * A probe in `region` does one thing, and answers how long that took, ms. If `op` is a number, the probe only calls that node.
  * For a burst in a session, and for the requests during an outage, the slowest one counts.
  */
-export interface ProbeOrder {
+export interface ProbeRequest {
   readonly region: string;
-  readonly act: Act | "burst" | Outage | number;
+  readonly op: Operation | "burst" | Outage | number;
 }
 
 /** The size of each record in a rehearsal. */
 export const recordBytes = 100;
 
-export function perform(client: Timberline, name: string, act: Act, signal?: AbortSignal): Promise<unknown> {
-  const log = client.log(act === "first" ? `${name}-${crypto.randomUUID()}` : name);
-  if (act === "append" || act === "first") return log.append({ data: "x".repeat(recordBytes) }, { signal });
-  return log.page({ from: { last: 1 }, consistency: act, signal });
+export function perform(
+  client: Timberline,
+  name: string,
+  op: Operation,
+  signal?: AbortSignal,
+): Promise<unknown> {
+  const log = client.log(op === "first" ? `${name}-${crypto.randomUUID()}` : name);
+  if (op === "append" || op === "first") return log.append({ data: "x".repeat(recordBytes) }, { signal });
+  return log.page({ from: { last: 1 }, consistency: op, signal });
 }
 
 /** How long an action takes, ms. */

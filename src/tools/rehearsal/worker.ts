@@ -13,9 +13,9 @@ import type { Env } from "../../protocol/platform/env.ts";
 import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";
 import { locations, type Region } from "../../routing/regions.ts";
 import { serveOwn } from "../../worker/own-client.ts";
-import usual, { TimberlineNode as UsualNode } from "../../worker.ts";
+import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
-import { type Outage, type ProbeOrder, perform, probedLog, timed, trialPaths } from "./protocol.ts";
+import { type Outage, type ProbeRequest, perform, probedLog, timed, trialPaths } from "./protocol.ts";
 
 export { TimberlineCache, TimberlineDispatcher } from "../../worker.ts";
 
@@ -36,7 +36,7 @@ const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
 export default {
   async fetch(request: Request, env: TrialEnv, ctx: ExecutionContext): Promise<Response> {
     const { pathname } = new URL(request.url);
-    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return usual.fetch(request, env, ctx);
+    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return plain.fetch(request, env, ctx);
     const sent = request.headers.get("Authorization") ?? "";
     if (!env.ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
@@ -44,10 +44,10 @@ export default {
       await abortNode(env.NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
     }
-    const order = await request.json<ProbeOrder>();
-    const locationHint = order.region as DurableObjectLocationHint;
-    const probe = env.PROBES.get(env.PROBES.idFromName(order.region), { locationHint });
-    return probe.fetch("https://probe", { method: "POST", body: JSON.stringify(order) });
+    const wanted = await request.json<ProbeRequest>();
+    const locationHint = wanted.region as DurableObjectLocationHint;
+    const probe = env.PROBES.get(env.PROBES.idFromName(wanted.region), { locationHint });
+    return probe.fetch("https://probe", { method: "POST", body: JSON.stringify(wanted) });
   },
 } satisfies ExportedHandler<TrialEnv>;
 
@@ -80,7 +80,7 @@ class Uplink {
   }
 }
 
-export class TimberlineNode extends UsualNode {
+export class TimberlineNode extends PlainNode {
   readonly #uplink: Uplink;
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
@@ -103,18 +103,18 @@ const ownUrl = "https://timberline";
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
-    return Response.json(await this.#measure(await request.json<ProbeOrder>()));
+    return Response.json(await this.#measure(await request.json<ProbeRequest>()));
   }
 
-  async #measure({ region, act }: ProbeOrder): Promise<number> {
-    if (typeof act === "number") return timed(() => this.#call(act, echoPath));
+  async #measure({ region, op }: ProbeRequest): Promise<number> {
+    if (typeof op === "number") return timed(() => this.#call(op, echoPath));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
     const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
     const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
     const client = new Timberline({ url: ownUrl, fetch });
-    if (typeof act === "object") return this.#during(act, client);
-    if (act !== "burst") return timed(() => perform(client, probedLog, act));
+    if (typeof op === "object") return this.#during(op, client);
+    if (op !== "burst") return timed(() => perform(client, probedLog, op));
     const { webSocket, status } = await fetch(`${ownUrl}/v1/sessions`, { headers: { Upgrade: "websocket" } });
     if (webSocket === null) throw new Error(`The session was refused with ${status}.`);
     webSocket.accept();

@@ -21,8 +21,15 @@ export interface Placement {
 }
 
 const unused = () => ({
-  ...{ workerRequests: 0, requests: 0, rowsRead: 0, rowsWritten: 0, activeS: 0 },
-  ...{ depth: 0, subrequests: 0, queued: 0, retries: 0 },
+  workerRequests: 0,
+  requests: 0,
+  rowsRead: 0,
+  rowsWritten: 0,
+  activeS: 0,
+  depth: 0,
+  subrequests: 0,
+  queued: 0,
+  retries: 0,
   refused: {} as Partial<Record<Rule, number>>,
 });
 
@@ -64,7 +71,7 @@ class Account {
   }
 
   /** Throws if the budget of one of these items is spent. */
-  afford(...items: readonly (keyof Billed)[]): void {
+  assertBudget(...items: readonly (keyof Billed)[]): void {
     for (const item of items) if (this.isSpent(item)) throw this.refuse(item);
   }
 

@@ -26,7 +26,7 @@ const defaultAgesS: Readonly<Record<number, number>> = {
 const bytesMax = 33_554_432;
 
 /** Stands in for Cloudflare's cache in front of one entrypoint, which workerd does not have. */
-export class StandInCache {
+export class SimulatedCache {
   readonly #now: () => number;
   readonly #stored = new Map<string, Stored>();
   readonly #filling = new Map<string, Promise<Stored>>();

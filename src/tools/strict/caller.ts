@@ -117,7 +117,7 @@ export class Caller<E extends object = object> {
         depth ??= this.#depth + 1;
         if (depth > limits.depth) throw account.refuse("depth");
         account.used.depth = Math.max(account.used.depth, depth);
-        account.afford("requests", "activeS");
+        account.assertBudget("requests", "activeS");
         const request = new Request(input, init);
         request.headers.set(depthHeader, String(depth));
         return travel(stub, request, options);
@@ -145,10 +145,10 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
     await wait(pauseMs);
     account.used.retries += 1;
   }
-  const { wayMs = 0 } = account.conditions;
-  if (wayMs > 0) await wait(wayMs);
+  const { oneWayMs = 0 } = account.conditions;
+  if (oneWayMs > 0) await wait(oneWayMs);
   const response = await stub.fetch(request);
-  if (wayMs > 0) await wait(wayMs);
+  if (oneWayMs > 0) await wait(oneWayMs);
   return response;
 }
 

@@ -28,12 +28,12 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
     override async alarm(info?: AlarmInvocationInfo): Promise<void> {
       const { alarmLateMs = 0 } = account.conditions;
       if (alarmLateMs > 0) await scheduler.wait(alarmLateMs);
-      account.afford("requests", "activeS");
+      account.assertBudget("requests", "activeS");
       await this.#event(1, null, async (object) => object.alarm?.(info));
     }
 
     override webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
-      account.afford("requests", "activeS");
+      account.assertBudget("requests", "activeS");
       return this.#event(1 / 20, null, async (object) => object.webSocketMessage?.(socket, message));
     }
 

@@ -37,7 +37,7 @@ export interface Conditions {
   /** The size of all databases together at which every one of them is full. */
   readonly accountBytes?: number;
   /** How long a call travels to an object. The answer takes the same time. */
-  readonly wayMs?: number;
+  readonly oneWayMs?: number;
   readonly alarmLateMs?: number;
   /** The share of attempts to call an object that never arrive, from 0 to 1. The runtime retries them. */
   readonly dropShare?: number;

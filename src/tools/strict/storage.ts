@@ -63,8 +63,8 @@ class Meter {
   exec(query: string, values: readonly unknown[]) {
     const writes = !reading.test(query) && !ensuring.test(query);
     this.#touch(writes ? "write" : "select");
-    account.afford("rowsRead");
-    if (writes) account.afford("rowsWritten");
+    account.assertBudget("rowsRead");
+    if (writes) account.assertBudget("rowsWritten");
     if (writes && growing.test(query)) this.checkRoom(...rowsOf(query, values));
     const cursor = this.#sql.exec(query, ...values);
     if (this.#cursors.push(cursor) === 1) queueMicrotask(() => this.#bill());
@@ -74,14 +74,14 @@ class Meter {
 
   readRow<T>(read: () => T): T {
     this.#touch("other");
-    account.afford("rowsRead");
+    account.assertBudget("rowsRead");
     account.used.rowsRead += 1;
     return read();
   }
 
   writeRow<T>(write: () => T): T {
     this.#touch("write");
-    account.afford("rowsWritten");
+    account.assertBudget("rowsWritten");
     account.used.rowsWritten += 1;
     const result = write();
     this.#measure();

@@ -4,7 +4,7 @@
  */
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { account, overlay } from "./account.ts";
-import { StandInCache } from "./cache.ts";
+import { SimulatedCache } from "./cache.ts";
 import { Caller, watchGlobals } from "./caller.ts";
 import { type Conditions, controlPath, limits, mayControl, type Rule } from "./rules.ts";
 
@@ -59,7 +59,7 @@ type CachedClass<E> = new (ctx: ExecutionContext, env: E) => Cached;
  * ```
  */
 export function strictCache<E extends object>(Program: CachedClass<E>): CachedClass<E> {
-  const cache = new StandInCache(() => Date.now());
+  const cache = new SimulatedCache(() => Date.now());
   return class extends WorkerEntrypoint<E> {
     override fetch(request: Request): Promise<Response> {
       // Cloudflare bills a request whether or not the cache has its answer.

@@ -5,7 +5,7 @@ import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/context.ts";
-import { StandInCache } from "../../../src/tools/strict/cache.ts";
+import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { SMALL_BYTES } from "../../../src/worker/http/payer.ts";
 import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
@@ -51,7 +51,7 @@ const env = { ...vars, DISPATCHERS: unreachable } as Env;
 let now = 0;
 const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep: () => setImmediate() });
 const app = createWholeApp(api);
-const cache = new StandInCache(() => now);
+const cache = new SimulatedCache(() => now);
 const TimberlineCache = {
   fetch: (request: Request) => cache.fetch(request, () => answerMiss(request, env, api, async () => null)),
   purge: async () => {},

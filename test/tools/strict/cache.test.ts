@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { StandInCache } from "../../../src/tools/strict/cache.ts";
+import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
 
 /** A cache in front of a Worker whose answers count its runs. */
 function cacheWith(headers: Record<string, string>) {
   const worker = { now: 0, runs: 0, status: 200 };
-  const cache = new StandInCache(() => worker.now);
+  const cache = new SimulatedCache(() => worker.now);
   const run = async () => new Response(String(++worker.runs), { status: worker.status, headers });
   const get = async () => (await cache.fetch(new Request("https://cache/a"), run)).text();
   return { worker, cache, get };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { attendedMs, unattendedEveryMs, watchMs } from "../../../src/dashboard/intervals.ts";
+import { idleAfterMs, idlePollMs, statusPollMs } from "../../../src/dashboard/intervals.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
 import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
@@ -47,7 +47,7 @@ test("the day of a small site takes less than half of the free plan", async ({ a
   await reader.return?.();
 
   // Each append and each read starts the nodes too, which costs less than a look.
-  const looks = attendedMs / watchMs.nodes + 86_400_000 / unattendedEveryMs + 200;
+  const looks = idleAfterMs / statusPollMs.nodes + 86_400_000 / idlePollMs + 200;
   for (const item of Object.keys(freeDay) as (keyof Billed)[]) {
     const day = looks * look[item] + 100 * (append[item] + read[item]);
     await annotate(`${item}: ${Math.round(day)} of ${Math.round(freeDay[item])}`);

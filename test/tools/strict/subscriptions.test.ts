@@ -43,7 +43,7 @@ test("one append wakes 200 subscriptions, and leader and dispatcher do not call 
 }) => {
   await send("PUT", "wakes", []);
   await subscribe("orders", { type: "pull-wake", wake_stream: "wakes" });
-  await cluster.platform.set({ plan: "free", wayMs: 35 });
+  await cluster.platform.set({ plan: "free", oneWayMs: 35 });
   const beganAt = performance.now();
   await send("POST", "orders", [1]);
   // Only a live reader watches: each other request would give the leader a shallow event.
@@ -63,7 +63,7 @@ test("one append calls 200 webhooks, and no invocation passes the subrequests of
   onTestFinished(() => receiver.stop());
   await cluster.platform.set({});
   await subscribe("mails", { type: "webhook", webhook: { url: receiver.url } });
-  await cluster.platform.set({ plan: "free", wayMs: 35 });
+  await cluster.platform.set({ plan: "free", oneWayMs: 35 });
   const beganAt = performance.now();
   await send("POST", "mails", [1]);
   const called = () => new Set(receiver.received.map(({ body }) => body.subscription_id)).size;

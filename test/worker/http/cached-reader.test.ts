@@ -13,7 +13,7 @@ import { CROWD } from "../../../src/node/requests/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import type { Page } from "../../../src/protocol/transport/requests.ts";
 import type { Nodes } from "../../../src/routing/world.ts";
-import { StandInCache } from "../../../src/tools/strict/cache.ts";
+import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
 import { CachedReader } from "../../../src/worker/reading/cached-reader.ts";
 import { FRESH_S, IMMUTABLE_S } from "../../../src/worker/reading/page-cache.ts";
@@ -34,7 +34,7 @@ const signed = async (claims: object) =>
   );
 
 let api: Harness;
-let cache: StandInCache;
+let cache: SimulatedCache;
 
 function begin(harness: Harness): void {
   api = harness;
@@ -44,7 +44,7 @@ function begin(harness: Harness): void {
     random: () => 0.5,
     sleep: async () => {},
   };
-  cache = new StandInCache(world.now);
+  cache = new SimulatedCache(world.now);
   api.execution = withCache(world, vars, cache);
 }
 

@@ -7,9 +7,9 @@ import { size } from "../../../client/wording/text.ts";
 import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
 import { decodeSection, Position, type Section, type WholeShard } from "../../../core/backup/sections.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
-import { connect, glanceAt, type Target } from "../connect.ts";
+import { connect, type Target, tryStatus } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
-import { assertLasting } from "../files/inputs.ts";
+import { assertRegularFile } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
 import { type Report, reportOn } from "./salvage.ts";
@@ -26,7 +26,7 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
   if (salvage && since !== undefined)
     throw misuse("--salvage reads the whole cluster, so it takes no --since.");
   await assertDirectoryOf(path);
-  if (since !== undefined) await assertLasting(since);
+  if (since !== undefined) await assertRegularFile(since);
   const lockPath = `${path}.lock`;
   const lock = takeFileLock(lockPath);
   if (lock === null)
@@ -97,7 +97,7 @@ async function tell(path: string, shards: readonly WholeShard[], report: Report 
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
 async function reasonOf(error: unknown, target: Target, isSalvage: boolean): Promise<string> {
-  const status = await glanceAt(target);
+  const status = await tryStatus(target);
   if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
   if (error instanceof TimberlineError) return error.problem.detail;
   return status?.members.some(({ archiveFailing }) => archiveFailing)

@@ -20,16 +20,16 @@ import {
 } from "../../../core/log/types.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
-import { assertLasting } from "../files/inputs.ts";
+import { assertRegularFile } from "../files/inputs.ts";
 import { type ImportFormat, jsonLines, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
 import { answer, resumable, withProgress } from "../output.ts";
 import { type Imported, importedFrom } from "./imported.ts";
-import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
+import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
 
 /** Makes a log of a file. */
 export async function importLog(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
   const { name } = wanted;
-  await assertLasting(path);
+  await assertRegularFile(path);
   const from = `import ${await digestOf(path)}`;
   const target = { ...wanted, from, now: Date.now() };
   // The whole file is checked before anything is written.
@@ -41,7 +41,7 @@ export async function importLog(path: string, wanted: Omit<ImportTarget, "from" 
   await resumable(() =>
     withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
   );
-  await assertThere(timberline, [name], name);
+  await assertRestored(timberline, [name], name);
   await answer({ name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 

@@ -17,10 +17,10 @@ import {
 } from "../../../protocol/subscriptions/state.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
-import { assertLasting } from "../files/inputs.ts";
+import { assertRegularFile } from "../files/inputs.ts";
 import { answer, resumable, withProgress } from "../output.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
-import { assertThere, sendSteps, tailsOf } from "./send-steps.ts";
+import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
 
 export interface RestoreOptions {
   readonly verify?: true;
@@ -37,7 +37,7 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   if (subscriptions && log !== undefined)
     throw misuse("--subscriptions is for the whole cluster, and not for --log.");
-  for (const path of paths) await assertLasting(path);
+  for (const path of paths) await assertRegularFile(path);
   const contents = await contentsOf(sectionsIn(paths), until);
   if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
     throw misuse("Each shard of this backup has its own indexes. Give --until a time, or name a --log.");
@@ -64,13 +64,13 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
       for (const [prefix, limits] of contents.limits) await client.timberline.cluster().limit(prefix, limits);
     if (subscriptions) await restoreSubscriptions(client.timberline, contents);
   });
-  await assertThere(client.timberline, lastingNames(selection, keepAll), as ?? null);
+  await assertRestored(client.timberline, survivingNames(selection, keepAll), as ?? null);
   await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 
 /** The logs that exist after a restore. Expired logs are deleted at once. */
-function lastingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
+function survivingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
   const now = Date.now();
   const lasting = targets.filter(
     ({ log, state }) => !log.deleted && (keepsAll || state.expiresAt === null || state.expiresAt > now),
@@ -192,7 +192,7 @@ async function make(
   logs: LogsByName,
 ): Promise<void> {
   const { pattern, streams } = configuration;
-  const from = new Map(links.map((link) => [link.path, firstOpen(link, logs.get(link.path))]));
+  const from = new Map(links.map((link) => [link.path, firstUnacked(link, logs.get(link.path))]));
   // The settings still name logs that were unlinked later. Keep the settings: a program may send them at each start.
   const unlinked = streams.filter((path) => !from.has(path));
   // If the pattern matches such a log, it stays linked. It had no cursor, so none of its records is done.
@@ -216,7 +216,7 @@ function settingsOf(configuration: SubscriptionConfiguration): SubscriptionSetti
 }
 
 /** The first record of a log that is not done. If the log was deleted and created again, this is the new log's first record. */
-function firstOpen({ log, acked }: Link, found: FoundLog | undefined): number {
+function firstUnacked({ log, acked }: Link, found: FoundLog | undefined): number {
   if (found === undefined) return 0;
   return log === null || log === found.id ? Math.min(acked, found.tail) : found.state.start;
 }

@@ -28,18 +28,18 @@ export async function sendSteps(
   total: number,
 ): Promise<void> {
   let done = 0;
-  let isTold = false;
+  let isReported = false;
   /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
   const send = async (call: Call, deadline: number): Promise<PartlyDone | undefined> => {
     try {
       return await connection.json(call);
     } catch (error) {
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
-      if (!isTold)
+      if (!isReported)
         say(
           "The cluster is full. Waiting up to a minute for room: trim or delete logs, unless the archive makes some.",
         );
-      isTold = true;
+      isReported = true;
       await pause(fullPauseMs);
       return send(call, deadline);
     }
@@ -92,29 +92,29 @@ export async function tailsOf(
 ): Promise<ReadonlyMap<string, number>> {
   const tails = new Map<string, number>();
   const others: string[] = [];
-  for await (const { name, tail, restored } of logsThere(timberline, only))
+  for await (const { name, tail, restored } of existingLogs(timberline, only))
     if (restored?.from === from) tails.set(name, tail);
     else others.push(name);
-  const inTheWay = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
-  if (inTheWay !== undefined) throw new Failure(inTheWayText(inTheWay, only), exitCodes.refused);
+  const conflict = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
+  if (conflict !== undefined) throw new Failure(inTheWayText(conflict, only), exitCodes.refused);
   return tails;
 }
 
 /** Throws `Failure` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
-export async function assertThere(
+export async function assertRestored(
   timberline: Timberline,
   names: readonly string[],
   only: string | null,
 ): Promise<void> {
   const missing = new Set(names);
-  for await (const { name } of logsThere(timberline, only)) missing.delete(name);
+  for await (const { name } of existingLogs(timberline, only)) missing.delete(name);
   if (missing.size === 0) return;
   throw new Failure(
     `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. Bring each back under another name.`,
   );
 }
 
-async function* logsThere(timberline: Timberline, only: string | null): AsyncGenerator<LogDescription> {
+async function* existingLogs(timberline: Timberline, only: string | null): AsyncGenerator<LogDescription> {
   try {
     yield* only === null ? timberline.logs() : [await timberline.log(only).describe()];
   } catch (error) {

@@ -63,7 +63,7 @@ async function listContexts({ current, contexts }: Contexts): Promise<void> {
     isCurrent: name === current,
   }));
   await answer(listed, () => {
-    if (listed.length === 0) return "There are none. `timberline context add NAME --url URL` notes one.";
+    if (listed.length === 0) return "There are none. `timberline context add NAME --url URL` saves one.";
     const rows = listed.map(({ name, url, hasToken, isCurrent }) => [
       isCurrent ? "*" : "",
       name,

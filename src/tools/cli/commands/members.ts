@@ -82,7 +82,7 @@ async function change(
   assertOneShard(status);
   const wanted = changeOf(status);
   say(misplacedText(wanted.add?.map(({ region }) => region) ?? []));
-  await carryOut(cluster, status.shard, status.configuration, wanted);
+  await applyChange(cluster, status.shard, status.configuration, wanted);
 }
 
 /** Replaces the nodes of a region in all shards at once. A shard that fails does not stop the others. */
@@ -98,7 +98,7 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
     if (remove.length === 0 && configuration !== null) return;
     const shard = status.shards && id;
     try {
-      await carryOut(cluster, shard, configuration, { add: remove.map(() => ({ region: to })), remove });
+      await applyChange(cluster, shard, configuration, { add: remove.map(() => ({ region: to })), remove });
     } catch (error) {
       say(about(shard, sentenceOf(error)));
       throw error;
@@ -125,7 +125,7 @@ const about = (shard: string | undefined, text: string): string =>
   shard === undefined ? text : `Shard ${shard}: ${text}`;
 
 /** Changes the members of a shard if it still has the configuration `seen`, and waits until the change is complete. */
-async function carryOut(
+async function applyChange(
   cluster: Cluster,
   shard: string | undefined,
   seen: ClusterConfiguration | null,

@@ -30,8 +30,12 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
       if (trim) await confirm(`This drops all records of ${log} before ${before}, for good.`, yes);
       // The file goes as it is: parsing it would round large numbers.
       const saved = await connect().connection.json<SnapshotSaved>({
-        ...{ method: "PUT", path: logPath(log, "snapshot"), query: { before, trim }, isRepeatable: true },
-        ...{ headers: { "Content-Type": contentTypes[format] }, body: bytes },
+        method: "PUT",
+        path: logPath(log, "snapshot"),
+        query: { before, trim },
+        isRepeatable: true,
+        headers: { "Content-Type": contentTypes[format] },
+        body: bytes,
       });
       await answer(saved, ({ before, stored }) =>
         stored

@@ -33,7 +33,7 @@ export async function assertFile(path: string): Promise<Stats> {
 }
 
 /** Throws `Failure` if the input can be read only once, like a pipe. */
-export async function assertLasting(path: string): Promise<void> {
+export async function assertRegularFile(path: string): Promise<void> {
   if (path !== "-" && (await assertFile(path)).isFile()) return;
   throw new Failure("This reads its input more than once, so it needs a file: write the input to one first.");
 }

@@ -12,8 +12,8 @@ const namespacesOfPage = 1_000;
 /**
  * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when they are complete.
  */
-const settledMs = 75_000;
-const analyticsPatienceMs = 450_000;
+const stableMs = 75_000;
+const analyticsTimeoutMs = 450_000;
 
 interface Answer<T> {
   readonly result?: T;
@@ -57,14 +57,14 @@ export class Account {
   async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
     const namespace = await this.#nodesOf(worker);
     let before: Work | null = null;
-    for (let waitedMs = 0; ; waitedMs += settledMs) {
+    for (let waitedMs = 0; ; waitedMs += stableMs) {
       const work = await this.#counted(worker, namespace);
       // Each of these requests has written a row.
       if (Math.min(work.requests, work.rows) >= requests && isDeepStrictEqual(work, before)) return work;
-      if (waitedMs >= analyticsPatienceMs)
+      if (waitedMs >= analyticsTimeoutMs)
         throw new Error(`The analytics were not complete after ${span(waitedMs)}.`);
       before = work;
-      await pause(settledMs, signal);
+      await pause(stableMs, signal);
     }
   }
 

@@ -26,7 +26,7 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
     const { members } = await statusOf(trial);
     const { id: node, region } = members.find(({ id }) => !hitsLeader && id !== leader.id) ?? leader;
     const outage: Outage = { node, fault, forMs, isAwake };
-    const tookMs = await probe(trial, { region, act: outage });
+    const tookMs = await probe(trial, { region, op: outage });
     const took = tookMs < forMs ? `${rounded(tookMs)} ms` : `the whole outage of ${rounded(forMs)} ms`;
     findings.push(measured(`pause: ${what}`, `${took}, from ${region}; the goal is ${rounded(goalMs)} ms`));
     await pause(Math.max(0, forMs - tookMs), trial.signal);

@@ -14,12 +14,12 @@ import { publicSuite } from "./suite.ts";
 import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
 
 /** How long a new address at workers.dev may take to reach its Worker, ms. */
-const readyPatienceMs = 180_000;
+const readyTimeoutMs = 180_000;
 const readyPollMs = 1_000;
 /** A step counts as stuck if it takes this much longer than the steady load, ms. */
-const stepPatienceMs = 1_200_000;
+const stepTimeoutMs = 1_200_000;
 
-interface Setting {
+interface Context {
   readonly stage: Stage;
   /** For temporary files. */
   readonly directory: string;
@@ -30,18 +30,18 @@ interface Setting {
 type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
 /** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
-export async function rehearse(plan: Plan, setting: Setting): Promise<readonly Finding[]> {
-  const { stage, secrets, signal } = setting;
+export async function rehearse(plan: Plan, context: Context): Promise<readonly Finding[]> {
+  const { stage, secrets, signal } = context;
   const findings: Finding[] = [];
   try {
     say("Starting the trial cluster.");
     const beganAt = performance.now();
-    const trial = await start(plan, setting);
+    const trial = await start(plan, context);
     findings.push(
       checked("start", true, `${plan.regions.join(", ")} served after ${span(performance.now() - beganAt)}`),
     );
-    for (const [what, step] of Object.entries(stepsOf(setting)))
-      findings.push(...(await take(what, step, trial)));
+    for (const [what, step] of Object.entries(stepsOf(context)))
+      findings.push(...(await runStep(what, step, trial)));
   } catch (error) {
     findings.push(ended("start", error, signal));
   }
@@ -59,7 +59,7 @@ export async function rehearse(plan: Plan, setting: Setting): Promise<readonly F
  * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest step is last,
  * because it may use up a free plan.
  */
-function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> {
+function stepsOf({ stage, directory }: Context): Readonly<Record<string, Step>> {
   return {
     "writers and live readers": steadyLoad,
     billed: (trial) => bill(trial, stage),
@@ -75,14 +75,14 @@ function stepsOf({ stage, directory }: Setting): Readonly<Record<string, Step>> 
   };
 }
 
-async function start(plan: Plan, { stage, secrets, signal }: Setting): Promise<Trial> {
+async function start(plan: Plan, { stage, secrets, signal }: Context): Promise<Trial> {
   const token = secrets.keep(randomBytes(32).toString("hex"));
   const url = await stage.open(
     { script: await trialScript(), vars: { REGIONS: plan.regions.join(",") }, token },
     signal,
   );
   const client = new Timberline({ url, token });
-  const deadline = performance.now() + readyPatienceMs;
+  const deadline = performance.now() + readyTimeoutMs;
   for (;;) {
     try {
       await client.log(probedLog).create({}, { signal });
@@ -95,9 +95,9 @@ async function start(plan: Plan, { stage, secrets, signal }: Setting): Promise<T
 }
 
 /** Runs one step. Everything that the step has begun ends with it. */
-async function take(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
+async function runStep(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
   const over = new AbortController();
-  const limitMs = trial.time + stepPatienceMs;
+  const limitMs = trial.time + stepTimeoutMs;
   const timer = setTimeout(() => over.abort(new Error(`No end after ${span(limitMs)}.`)), limitMs);
   const signal = AbortSignal.any([trial.signal, over.signal]);
   try {

@@ -10,23 +10,23 @@ import { checked, type Finding, measured, type Plan, type Trial } from "./stage.
 const appendsPerS = 4;
 
 /** The connections of the two live readers. Node 20 has no WebSocket. */
-const ways = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
+const transports = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
 
 /** How long the live readers may take to end once the log is closed, ms. */
-const readersPatienceMs = 60_000;
+const readersTimeoutMs = 60_000;
 
 export type Entry = Pick<LogRecord, "seq" | "data">;
 
 export const steadyAppends = ({ time }: Plan): number => Math.ceil((appendsPerS * time) / 1_000);
 
-/** Appends at a steady rate while live readers follow. Then each live reader, and a read, must have exactly what was acknowledged. */
+/** Appends at a steady rate while live readers follow. Then each of them, and a read, must have exactly what was acknowledged. */
 export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
   // The later split does not move this name, so nobody pays for a copy of these records.
   const log = client.log("steady-load");
   await log.create({}, { signal });
   const faults: string[] = [];
   const note = (error: unknown): void => void faults.push(sentenceOf(error));
-  const readers = ways.map((via) => {
+  const readers = transports.map((via) => {
     const seen: Entry[] = [];
     return { via, seen, ended: collect(log.tail({ from: 0, via, signal }), seen).catch(note) };
   });
@@ -39,7 +39,7 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
       .then(({ start }) => void acknowledged.push({ seq: start, data }), note);
   });
   await log.close({ signal });
-  const late = pause(readersPatienceMs, signal).then(() => note("A live reader did not end with its log."));
+  const late = pause(readersTimeoutMs, signal).then(() => note("A live reader did not end with its log."));
   await Promise.race([Promise.all(readers.map(({ ended }) => ended)), late]);
   const stored = { via: "a read", seen: await collect(log.read({ signal })) };
   for (const { via, seen } of [stored, ...readers]) {

@@ -4,8 +4,8 @@ import { count, rounded, span } from "../../../client/wording/text.ts";
 import { askOnce } from "../../local/requests.ts";
 import { burstAppends } from "../../rehearsal/burst.ts";
 import {
-  type Act,
-  type ProbeOrder,
+  type Operation,
+  type ProbeRequest,
   perform,
   probedLog,
   timed,
@@ -21,14 +21,14 @@ export const pollMs = 250;
 /** An object leaves memory about 10 s after its last event. This is twice that, ms. */
 const hibernatedMs = 20_000;
 /** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
-const sleepPatienceMs = 60_000;
+const sleepTimeoutMs = 60_000;
 const resetsMax = 5;
 /** The appends of each writer at each level of load. A count is used, not a duration, so that the price is known in advance. */
 const appendsOfWriter = 10;
 /** The leader counts as full if doubling the writers raises the rate by less than this factor. */
 const growthMin = 1.2;
 
-const actNames: Readonly<Record<Act, string>> = {
+const operationNames: Readonly<Record<Operation, string>> = {
   append: "append",
   first: "first append",
   linearizable: "read",
@@ -42,7 +42,7 @@ export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
   for (const region of new Set(trial.regions)) {
     const parts: string[] = [];
     for (const to of members)
-      parts.push(`${to.region} ${await medianOf(() => probe(trial, { region, act: to.id }))}`);
+      parts.push(`${to.region} ${await medianOf(() => probe(trial, { region, op: to.id }))}`);
     findings.push(measured(`round trip from ${region}`, parts.join(", ")));
   }
   return findings;
@@ -53,17 +53,17 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
   for (const region of [null, ...new Set(trial.regions)]) {
     const parts: string[] = [];
-    for (const [act, name] of Object.entries(actNames) as [Act, string][]) {
+    for (const [op, name] of Object.entries(operationNames) as [Operation, string][]) {
       const sample = () =>
         region === null
-          ? timed(() => perform(trial.client, probedLog, act, trial.signal))
-          : probe(trial, { region, act });
+          ? timed(() => perform(trial.client, probedLog, op, trial.signal))
+          : probe(trial, { region, op });
       parts.push(`${name} ${await medianOf(sample)}`);
     }
     const leader = await leaderOf(trial);
     if (region !== null) {
       parts.push(
-        `slowest of ${burstAppends} in a session ${rounded(await probe(trial, { region, act: "burst" }))} ms`,
+        `slowest of ${burstAppends} in a session ${rounded(await probe(trial, { region, op: "burst" }))} ms`,
       );
       parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
     }
@@ -76,7 +76,7 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
 
 /** To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region` are a majority. */
 async function shortestPathMs(trial: Trial, region: string, leader: ClusterMember): Promise<number> {
-  const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, act: leader.id }));
+  const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, op: leader.id }));
   const leaderMs = await tripMs(region);
   if (trial.regions.length === 3 && region !== leader.region) return leaderMs;
   const answersMs = (await Promise.all(trial.regions.map(tripMs))).sort((a, b) => a - b);
@@ -85,7 +85,7 @@ async function shortestPathMs(trial: Trial, region: string, leader: ClusterMembe
 
 /** Waits until the cluster is asleep. False: that takes too long. */
 export async function fallsAsleep(trial: Trial): Promise<boolean> {
-  const deadline = performance.now() + sleepPatienceMs;
+  const deadline = performance.now() + sleepTimeoutMs;
   while (!(await statusOf(trial)).asleep) {
     if (performance.now() > deadline) return false;
     await pause(pollMs, trial.signal);
@@ -100,11 +100,10 @@ export async function fallsAsleep(trial: Trial): Promise<boolean> {
 export async function wake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
   const { region } = await leaderOf(trial);
-  if (!(await fallsAsleep(trial)))
-    return [checked(what, false, `still awake after ${span(sleepPatienceMs)}`)];
+  if (!(await fallsAsleep(trial))) return [checked(what, false, `still awake after ${span(sleepTimeoutMs)}`)];
   const sleptMs = Math.min(hibernatedMs, trial.time);
   await pause(sleptMs, trial.signal);
-  const tookMs = await probe(trial, { region, act: "append" });
+  const tookMs = await probe(trial, { region, op: "append" });
   return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];
 }
 
@@ -124,7 +123,7 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     await append();
     await append();
     const tookMs = await timed(async () => {
-      await Promise.all([order(trial, trialPaths.reset, old.id), append()]);
+      await Promise.all([post(trial, trialPaths.reset, old.id), append()]);
       await append();
     });
     const next = await leaderOf(trial);
@@ -180,11 +179,11 @@ export async function leaderOf(trial: Trial): Promise<ClusterMember> {
   }
 }
 
-export const probe = async (trial: Trial, what: ProbeOrder): Promise<number> =>
-  Number(await order(trial, trialPaths.probe, what));
+export const probe = async (trial: Trial, what: ProbeRequest): Promise<number> =>
+  Number(await post(trial, trialPaths.probe, what));
 
 /** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
-function order({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
+function post({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
   return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }
 
