@@ -13,11 +13,11 @@ import type {
   QueryResult,
 } from "../protocol/transport/requests.ts";
 import { reachingAll } from "./bootstrap.ts";
+import { MembershipCache } from "./membership-cache.ts";
 import { refusalProblem } from "./refusal.ts";
 import { Router } from "./router.ts";
 import { firstShard, type Shard } from "./shard.ts";
 import { type Found, type LogQuery, Shards } from "./shards.ts";
-import { MembershipCache } from "./targets.ts";
 import type { Call, World } from "./world.ts";
 
 /** A request together with its shard. All of its calls to the cluster share one deadline. */

@@ -8,9 +8,9 @@ import { Problem } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
+import type { MembershipCache } from "./membership-cache.ts";
 import type { Router } from "./router.ts";
 import type { Shard } from "./shard.ts";
-import type { MembershipCache } from "./targets.ts";
 import type { Call } from "./world.ts";
 
 /** A query about one log. */
@@ -28,6 +28,11 @@ export interface Holder {
   readonly alias: number | null;
 }
 
+interface Routed<A> {
+  readonly answer: A;
+  readonly holder: Holder;
+}
+
 /** The stored bytes of a page. Its request may keep them while it waits for another call. */
 function recordBytesIn(result: QueryResult): number {
   if (result.kind !== "page" && result.kind !== "exported") return 0;
@@ -38,7 +43,7 @@ function recordBytesIn(result: QueryResult): number {
 /** The most aliases that are remembered. If there are more, all are forgotten. */
 const aliasesMax = 10_000;
 
-/** The most times that a request is sent on. Each shard can name a split that the isolate did not know, and an alias. */
+/** The most times that a request is redirected. Each shard can name a split that the isolate did not know, and an alias. */
 const hopsMax = 2 * shardsMax + 1;
 
 /**
@@ -56,30 +61,19 @@ export class Shards {
     this.#membership = membership;
   }
 
-  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
-  holder(cluster: Shard, name: string): Holder {
-    const shards = this.#membership.shards(cluster);
-    if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
-    const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
-    const isAlone = shards.length === 1 && shards[0]?.name === cluster.name;
-    return { shard: isAlone ? cluster : shardAt(shards, alias ?? slotOf(name)), alias };
-  }
-
-  /** Notes an alias that a shard has reported. */
-  learn(cluster: Shard, name: string, slot: number): void {
-    if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
-    this.#aliases.set(keyOf(cluster, name), slot);
-  }
-
   /**
    * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws as `Router.command`, but
    * never `moved`.
    */
-  command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
+  async command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
-    const send = (at: Call, { shard }: Holder) => this.#router.command(at, shard, command);
-    return this.#follow(call, cluster, command.name, send, canRepeat(command));
+    return (await this.#send(call, cluster, command)).answer;
+  }
+
+  #send<C extends Command>(call: Call, cluster: Shard, command: C): Promise<Routed<OutcomeOf<C>>> {
+    const send = (at: Call, shard: Shard) => this.#router.command(at, shard, command);
+    return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
   /** Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
@@ -89,41 +83,35 @@ export class Shards {
     name: string,
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
-    let asked: Holder | undefined;
-    const send = (at: Call, holder: Holder) => {
-      asked = holder;
-      return this.#router.query(at, holder.shard, build);
-    };
-    const answer = await this.#follow<QueryAnswer>(call, cluster, name, send);
+    const send = (at: Call, shard: Shard) => this.#router.query(at, shard, build);
+    const { answer, holder } = await this.#toShard<QueryAnswer>(call, cluster, name, send);
     const { kind }: QueryResult = answer.result;
     if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
     call.workingSet?.add(recordBytesIn(answer.result));
-    return Object.assign(answer, asked) as Found<Q>;
+    return Object.assign(answer, holder) as Found<Q>;
   }
 
-  /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
-  #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
-    return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
-  }
-
-  /** Sends a request to the holder of a name, and follows splits and aliases. `isRepeatable`: see `canRepeat`. */
-  async #follow<A extends Outcome | QueryAnswer>(
+  /**
+   * Which shard. It loops only because the log has turned out to be in another shard, after a split or by an alias. `send` finds the
+   * node. `isRepeatable`: see `canRepeat`.
+   */
+  async #toShard<A extends Outcome | QueryAnswer>(
     first: Call,
     cluster: Shard,
     name: string,
-    send: (call: Call, holder: Holder) => Promise<A>,
+    send: (call: Call, shard: Shard) => Promise<A>,
     isRepeatable = false,
-  ): Promise<A> {
+  ): Promise<Routed<A>> {
     let call = first;
     for (let hops = 0; hops < hopsMax; hops += 1) {
       const holder = this.holder(cluster, name);
       const { shard, alias } = holder;
       try {
         const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
-        const answer = await send(at, holder);
+        const answer = await send(at, shard);
         const slot = aliasIn(answer);
-        if (slot === null) return answer;
+        if (slot === null) return { answer, holder };
         this.learn(cluster, name, slot);
       } catch (error) {
         // The shard that refused has named its splits. A new isolate also learns so how many shards there are.
@@ -139,9 +127,29 @@ export class Shards {
     throw new Error(`no shard has answered for ${name} after ${hopsMax} calls`);
   }
 
+  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
+  holder(cluster: Shard, name: string): Holder {
+    const shards = this.#membership.shards(cluster);
+    if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
+    const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
+    const isAlone = shards.length === 1 && shards[0]?.name === cluster.name;
+    return { shard: isAlone ? cluster : shardAt(shards, alias ?? slotOf(name)), alias };
+  }
+
+  /** Notes an alias that a shard has reported. */
+  learn(cluster: Shard, name: string, slot: number): void {
+    if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
+    this.#aliases.set(keyOf(cluster, name), slot);
+  }
+
+  /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
+  #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
+    return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
+  }
+
   /**
    * Makes a fork. A shard says `source-not-found` also if another shard has the source. Then the name gets an alias if it can, and
-   * the command is sent again.
+   * the command is sent again. So each round of this loop is a step of that protocol, and `#toShard` still finds the shard.
    */
   async #fork<C extends Command>(
     call: Call,
@@ -149,19 +157,13 @@ export class Shards {
     command: C,
     source: string,
   ): Promise<OutcomeOf<C>> {
-    const { name } = command;
-    let asked = cluster;
-    const send = (at: Call, { shard }: Holder) => {
-      asked = shard;
-      return this.#router.command(at, shard, command);
-    };
     for (let known: readonly Shard[] | null = null, slot = 0; ; ) {
-      const outcome = await this.#follow(call, cluster, name, send, true);
+      const { answer: outcome, holder } = await this.#send(call, cluster, command);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#membership.hasSeveral(cluster))
         return outcome;
       // If the shards are still the same after an attempt, no split has come between the name and its source.
       if (known === this.#membership.shards(cluster))
-        return asked.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
+        return holder.shard.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
       known = this.#membership.shards(cluster);
       const query = { kind: "describe", name: source } as const;
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;

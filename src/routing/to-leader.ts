@@ -13,12 +13,12 @@ import type {
 } from "../protocol/transport/requests.ts";
 import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
+import type { Target } from "./leader-hints.ts";
 import type { NodeCalls } from "./node-calls.ts";
+import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { distance, distanceBetween } from "./regions.ts";
-import type { Shard } from "./shard.ts";
-import type { Target } from "./targets.ts";
-import type { Call } from "./world.ts";
+import { toAny } from "./to-any.ts";
 
 export type LeaderRequest =
   | CommandRequest
@@ -35,47 +35,44 @@ const patience = 3;
  * make it happen twice. Any other request goes only to a node that is known to lead, so no other node's failure leaves it in doubt.
  */
 export class LeaderCall<R extends LeaderRequest> {
-  readonly #router: NodeCalls;
-  readonly #call: Call;
-  readonly #shard: Shard;
+  readonly #calls: NodeCalls;
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
   /** What makes two copies of an append count as one. Set when the way through a follower is first considered. */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
-  constructor(router: NodeCalls, call: Call, shard: Shard, request: R) {
-    this.#router = router;
-    this.#call = call;
-    this.#shard = shard;
+  constructor(calls: NodeCalls, request: R) {
+    const { state, call, shard } = calls;
+    this.#calls = calls;
     this.#request = request;
-    this.#attempts = new Attempts(router.world, call, shard.name);
-    this.#beganAt = call.beganAt ?? router.world.now();
+    this.#attempts = new Attempts(state.world, call, shard.name);
+    this.#beganAt = call.beganAt ?? state.world.now();
   }
 
-  /** Throws as `Router.toLeader`. */
+  /** Which node, for a write. It loops only because a node did not serve the request as the leader. Throws as `Router.toLeader`. */
   async send(): Promise<DoneAnswer<R>> {
-    const [router, call, shard, attempts] = [this.#router, this.#call, this.#shard, this.#attempts];
-    const { hints, world } = router;
-    if (router.takeStatusCheck(shard)) await router.status(call, shard, attempts.leftMs() / 2);
-    router.probe(call, shard);
-    let target = hints.first(this.#present, () => router.order(call, this.#present));
+    const [calls, attempts] = [this.#calls, this.#attempts];
+    const { hints, world } = calls.state;
+    if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
+    calls.probeSilent();
+    let target = this.#firstTarget();
     for (;;) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
       const follower = this.#takeShortcut(target);
-      const answer = await (follower === null ? this.#askWatching(target) : this.#askBriefly(follower));
-      if (answer.kind === "failure") target = await this.#after(answer, target, follower !== null);
+      const answer = await (follower === null ? this.#askLeader(target) : this.#askFollower(follower));
+      if (answer.kind === "failure") target = await this.#nextTarget(answer, target, follower !== null);
       else {
         const { window }: Answer = answer;
-        hints.answered(this.#present, target, window, world.now());
+        hints.answered(calls.present, target, window, world.now());
         if (attempts.isInconclusive(answer)) throw attempts.problem();
         return answer;
       }
     }
   }
 
-  get #present(): Shard {
-    return this.#router.membership.present(this.#shard);
+  #firstTarget(): Target {
+    return this.#calls.state.hints.first(this.#calls.present, () => this.#calls.nearestFirst());
   }
 
   get #isRepeatable(): boolean {
@@ -83,46 +80,48 @@ export class LeaderCall<R extends LeaderRequest> {
   }
 
   #isKnownLeader({ node, mayForward }: Target): boolean {
-    const { hints, silent } = this.#router;
-    return !mayForward && hints.leader(this.#present)?.id === node.id && !silent.isSuspect(node);
+    const { hints, silent } = this.#calls.state;
+    return !mayForward && hints.leader(this.#calls.present)?.id === node.id && !silent.isSuspect(node);
   }
 
   /** Where to go after a failure. Throws if the request is over. */
-  async #after(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
-    const [router, call, shard, attempts] = [this.#router, this.#call, this.#shard, this.#attempts];
+  async #nextTarget(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
+    const [calls, attempts] = [this.#calls, this.#attempts];
     const request: LeaderRequest = this.#request;
+    const { hints } = calls.state;
     const { reason, limit } = failure;
-    if (reason === "no-such-peer" && request.kind === "transfer") throw nodeNotFound(shard.name, request.to);
+    if (reason === "no-such-peer" && request.kind === "transfer")
+      throw nodeNotFound(calls.shard.name, request.to);
     // A command that timed out was never accepted. It must not get the problem of a read that timed out.
     attempts.note(reason === "timeout" ? "not-leader" : reason, limit);
     // If an earlier attempt may have happened, before a split, this is `outcome-unknown`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {
-      router.hints.named(this.#present, failure.leader);
+      hints.named(calls.present, failure.leader);
       // The instance that could tell whether an earlier copy has run is gone.
       if (attempts.mayHaveHappened) throw attempts.problem();
       this.#identity = { id: crypto.randomUUID() };
-      return router.hints.first(this.#present, () => router.order(call, this.#present));
+      return this.#firstTarget();
     }
     if (wasShortcut && !isFinal(failure)) return target;
-    const next = router.hints.failed(this.#present, router.order(call, this.#present), target, failure);
+    const next = hints.failed(calls.present, calls.nearestFirst(), target, failure);
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
-      if (!target.mayForward && next.mayForward && next.node !== target.node)
-        await router.wake(call, shard, next.node);
+      if (!target.mayForward && next.mayForward && next.node !== target.node) await calls.wake(next.node);
       throw attempts.problem();
     }
-    await router.pause(call, shard, attempts, !next.mayForward);
+    await beforeRetry(calls, attempts, !next.mayForward);
     return next;
   }
 
   /** Asks who leads. If only the node that says so can reach that leader, the request goes through that node. */
   async #findLeader(): Promise<Target> {
-    const router = this.#router;
-    const { answer, node } = await router.toAny(this.#call, this.#shard, this.#attempts, whoLeads);
-    router.hints.named(this.#present, answer.leader);
-    const leader = router.hints.leader(this.#present);
-    const isReached = leader !== null && !router.silent.hasFailed(leader);
+    const calls = this.#calls;
+    const { hints, silent } = calls.state;
+    const { answer, node } = await toAny(calls, this.#attempts, whoLeads);
+    hints.named(calls.present, answer.leader);
+    const leader = hints.leader(calls.present);
+    const isReached = leader !== null && !silent.hasFailed(leader);
     return isReached ? { node: leader, mayForward: false } : { node, mayForward: true };
   }
 
@@ -133,11 +132,11 @@ export class LeaderCall<R extends LeaderRequest> {
   #takeShortcut(target: Target): NodeAddress | null {
     const request: LeaderRequest = this.#request;
     const isAppend = request.kind === "command" && request.command.kind === "append";
-    if (!isAppend || this.#call.location === null || this.#identity !== null || !this.#isKnownLeader(target))
+    const { location } = this.#calls.call;
+    if (!isAppend || location === null || this.#identity !== null || !this.#isKnownLeader(target))
       return null;
-    const { silent, hints, world } = this.#router;
-    const { members } = this.#present;
-    const { location } = this.#call;
+    const { silent, hints, world } = this.#calls.state;
+    const { members } = this.#calls.present;
     const leader = target.node;
     const followers = members.filter((one) => one.id !== leader.id && !silent.isSuspect(one));
     const toLeader = ({ region }: NodeAddress): number => distanceBetween(region, leader.region);
@@ -145,13 +144,13 @@ export class LeaderCall<R extends LeaderRequest> {
     const [best] = followers.toSorted((a, b) => through(a) - through(b));
     const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
     if (members.length > 3 || best === undefined || !(through(best) < direct)) return null;
-    const window = this.#isRepeatable ? null : hints.window(this.#present, world.now());
+    const window = this.#isRepeatable ? null : hints.window(this.#calls.present, world.now());
     this.#identity = { id: crypto.randomUUID(), ...(window !== null && { window }) };
     return this.#isRepeatable ? best : null;
   }
 
   /** Asks a follower, and counts the call as lost as soon as it is slow. */
-  #askBriefly(node: NodeAddress): Promise<AnswerOf<R>> {
+  #askFollower(node: NodeAddress): Promise<AnswerOf<R>> {
     return new Promise((resolve, reject) => {
       this.#ask({ node, mayForward: true }, () => resolve(lost)).then(resolve, reject);
     });
@@ -161,8 +160,8 @@ export class LeaderCall<R extends LeaderRequest> {
    * Asks a node. While it is slow, the others are asked who leads, which makes them ping it. The call counts as lost once another node
    * leads. So a leader that is only slow gets no second copy.
    */
-  #askWatching(target: Target): Promise<AnswerOf<R>> {
-    const sentAt = this.#router.world.now();
+  #askLeader(target: Target): Promise<AnswerOf<R>> {
+    const sentAt = this.#calls.state.world.now();
     let state: "waiting" | "watching" | "over" = "waiting";
     const isOver = (): boolean => state === "over";
     return new Promise((resolve, reject) => {
@@ -186,19 +185,20 @@ export class LeaderCall<R extends LeaderRequest> {
     });
   }
 
-  /** The leader, if that is not the `slow` node and it is time to give up on that node. */
+  /** The leader, if that is not the `slow` node and it is time to abandon that node. */
   async #otherLeader(slow: NodeAddress, sentAt: number, isOver: () => boolean): Promise<NodeId | null> {
-    const [router, call, shard] = [this.#router, this.#call, this.#shard];
-    const { world } = router;
+    const calls = this.#calls;
+    const { call, shard } = calls;
+    const { world } = calls.state;
     const attempts = new Attempts(world, call, shard.name, true);
     const build = () => {
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
     // An election needs the pings of a majority, so the farther nodes begin theirs now too.
-    const others = router.order(call, this.#present).filter(({ id }) => id !== slow.id);
-    for (const node of others.slice(1)) void router.isThere(call, shard, node);
-    const found = await router.toAny(call, shard, attempts, build).catch(nullIfProblem);
+    const others = calls.nearestFirst().filter(({ id }) => id !== slow.id);
+    for (const node of others.slice(1)) void calls.probe(node);
+    const found = await toAny(calls, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
     const leftMs = sentAt + patience * hedgeMsOf(call.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);
@@ -212,12 +212,12 @@ export class LeaderCall<R extends LeaderRequest> {
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
     const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable);
-    return this.#router.ask(this.#call, this.#shard, target, sent, timeoutMs, onSlow);
+    return this.#calls.ask(target, sent, timeoutMs, onSlow);
   }
 
   /** The member nearest to the client; the first one if several are equally near. Empty if the client's location is not known. */
   #nearest(): Pick<CommandRequest, "near"> {
-    const [nearest] = this.#call.location === null ? [] : this.#router.order(this.#call, this.#present);
+    const [nearest] = this.#calls.call.location === null ? [] : this.#calls.nearestFirst();
     return nearest === undefined ? {} : { near: nearest.id };
   }
 }

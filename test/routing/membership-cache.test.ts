@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Members } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { MembershipCache } from "../../src/routing/membership-cache.ts";
 import { shardOf } from "../../src/routing/shard.ts";
-import { MembershipCache } from "../../src/routing/targets.ts";
 
 const shard = shardOf("main", ["oc", "me", "afr"]);
 const told = (index: number, ...ids: number[]): Members => ({

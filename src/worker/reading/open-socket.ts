@@ -10,18 +10,13 @@ import {
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../protocol/transport/answers.ts";
-import type { Carried, NodeAddress } from "../../protocol/transport/requests.ts";
-import { TransportError } from "../../protocol/transport/transport-error.ts";
-import { failureProblem, limitReached } from "../../routing/attempts.ts";
+import type { Carried } from "../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../routing/context.ts";
-import { HedgedCalls, hedgeMsOf, keepAliveMsOf } from "../../routing/hedging.ts";
+import { keepAliveMsOf } from "../../routing/hedging.ts";
 import { offeredProtocols } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { keepAlive } from "./keep-alive.ts";
 import type { Watch } from "./page-reader.ts";
-
-/** The longest wait for one node if there are others, ms. */
-const attemptMsMax = 2_000;
 
 /** The sub-protocol to agree on; null if the client names none. Throws the problem `upgrade-required`. */
 export function protocolOf(c: Context<AppEnv>): string | null {
@@ -48,44 +43,7 @@ export async function openSocket(
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);
   const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
-  const { router, world } = api;
-  const calls = new HedgedCalls<Response | null>();
-  let [isFull, isOpen] = [false, false];
-  const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
-    const slow = router.silent.watch(node, {
-      hedgeMs: hedgeMsOf(call.env),
-      waitMs: 0,
-      now: () => world.now(),
-      onSlow,
-    });
-    const response = await call.nodes.socket(node, text, timeoutMs, slow).catch(nullIfLost);
-    if (response !== null) router.silent.answered(node, null);
-    if (isOpen) {
-      response?.webSocket?.accept();
-      response?.webSocket?.close(1000);
-    }
-    isOpen ||= response?.status === 101;
-    return response;
-  };
-  router.probe(call, shard);
-  const hosts = [...router.hosts(call, shard)];
-  for (;;) {
-    const leftMs = call.deadline - world.now();
-    const node = leftMs > 0 ? hosts.shift() : undefined;
-    if (node !== undefined) calls.start(node, (onSlow) => open(node, Math.min(leftMs, attemptMsMax), onSlow));
-    if (calls.size === 0 && !calls.hasResult)
-      throw failureProblem(isFull ? "too-many-readers" : "not-leader", cluster);
-    const response = await calls.next();
-    if (response === "slow") continue;
-    if (response?.status === 101) return response;
-    isFull ||= response?.status === 429;
-  }
-}
-
-function nullIfLost(error: unknown): null {
-  if (!(error instanceof TransportError)) throw error;
-  if (error.limit !== undefined) throw limitReached(error.limit);
-  return null;
+  return api.router.socket(call, shard, text);
 }
 
 /**

@@ -1,0 +1,140 @@
+import { clusterNameOf } from "../core/log/slot.ts";
+import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
+import type { FailureReason, NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
+import { TransportError } from "../protocol/transport/transport-error.ts";
+import { type Attempts, failureProblem, isFinal, limitReached } from "./attempts.ts";
+import { HedgedCalls, hedgeMsOf } from "./hedging.ts";
+import { type NodeCalls, waitMsOf } from "./node-calls.ts";
+import { beforeRetry } from "./recovery.ts";
+
+/** An answer, and the node that gave it. */
+interface Answered<A> {
+  readonly answer: A;
+  readonly node: NodeAddress;
+}
+
+/**
+ * Which node, for a request without effects. It goes to the next node as soon as a call has failed or is slow, and the first
+ * answer counts. Throws `no-leader`, `moved` and the problems of full nodes.
+ */
+export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
+  calls: NodeCalls,
+  attempts: Attempts,
+  build: () => R,
+): Promise<Answered<DoneAnswer<R>>> {
+  const hedged = new HedgedCalls<Answered<AnswerOf<R>>>();
+  let { present } = calls;
+  let order = readOrder(calls);
+  let at = 0;
+  // After some failures each node is asked only once: neither an overloaded node nor an archive that is down should get more requests.
+  let isHopeless = false;
+  let ifLost: FailureReason = "timeout";
+
+  const nextIdleNode = (): NodeAddress | null => {
+    const end = isHopeless ? order.length : at + order.length;
+    while (at < end) {
+      const node = order[at++ % order.length];
+      if (node !== undefined && !hedged.has(node)) return node;
+    }
+    return null;
+  };
+  const start = (node: NodeAddress): void => {
+    const request = build();
+    if (request.kind === "leader") ifLost = "not-leader";
+    if (attempts.leftMs() <= 0 && hedged.size > 0) return;
+    const ms = attempts.attemptMs(true, waitMsOf(request));
+    const isHedge = hedged.size > 0 || attempts.isHedge;
+    hedged.start(node, async (onSlow) => ({
+      node,
+      answer: await calls.ask({ node, mayForward: true }, request, ms, onSlow, isHedge),
+    }));
+  };
+
+  for (;;) {
+    const next = hedged.hasResult ? null : nextIdleNode();
+    if (next !== null) start(next);
+    if (hedged.size === 0 && !hedged.hasResult) throw attempts.problem();
+    const event = await hedged.next();
+    if (event === "slow") continue;
+    const { answer, node } = event;
+    if (answer.kind !== "failure") return { answer, node };
+    const { reason, limit } = answer;
+    if (reason === "moved") throw failureProblem("moved", present.name);
+    attempts.note(reason === "outcome-unknown" || reason === "timeout" ? ifLost : reason, limit);
+    // Another request may have learned of newer members meanwhile.
+    const hasNewMembers = calls.present !== present;
+    isHopeless = isFinal(answer) || reason === "archive-unavailable";
+    if (!isHopeless || hasNewMembers || at < order.length) await beforeRetry(calls, attempts, hasNewMembers);
+    if (calls.present === present) continue;
+    present = calls.present;
+    order = readOrder(calls);
+    at = 0;
+  }
+}
+
+/** The preferred node comes first, then the nearest. Silent nodes come last. */
+function readOrder(calls: NodeCalls): readonly NodeAddress[] {
+  const rank = ({ id }: NodeAddress): number => (id === calls.call.preferred ? 0 : 1);
+  return calls.state.silent.last(calls.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
+}
+
+/** How long one node may take to accept a socket, ms. */
+const openingMsMax = 2_000;
+
+/** Which node, for a WebSocket. As `toAny`, but each node is asked only once, and a socket that opens second is closed. */
+export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
+  const { call, shard } = calls;
+  const { silent, world } = calls.state;
+  const hedged = new HedgedCalls<Response | null>();
+  let [isFull, isOpen] = [false, false];
+  const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
+    const slow = silent.watch(node, {
+      hedgeMs: hedgeMsOf(call.env),
+      waitMs: 0,
+      now: () => world.now(),
+      onSlow,
+    });
+    const response = await call.nodes.socket(node, opening, timeoutMs, slow).catch(nullIfLost);
+    if (response !== null) silent.answered(node, null);
+    if (isOpen) {
+      response?.webSocket?.accept();
+      response?.webSocket?.close(1000);
+    }
+    isOpen ||= response?.status === 101;
+    return response;
+  };
+  calls.probeSilent();
+  const hosts = [...socketOrder(calls)];
+  for (;;) {
+    const leftMs = call.deadline - world.now();
+    const node = leftMs > 0 ? hosts.shift() : undefined;
+    if (node !== undefined)
+      hedged.start(node, (onSlow) => open(node, Math.min(leftMs, openingMsMax), onSlow));
+    if (hedged.size === 0 && !hedged.hasResult)
+      throw failureProblem(isFull ? "too-many-readers" : "not-leader", clusterNameOf(shard.name));
+    const response = await hedged.next();
+    if (response === "slow") continue;
+    if (response?.status === 101) return response;
+    isFull ||= response?.status === 429;
+  }
+}
+
+function nullIfLost(error: unknown): null {
+  if (!(error instanceof TransportError)) throw error;
+  if (error.limit !== undefined) throw limitReached(error.limit);
+  return null;
+}
+
+/** As `readOrder`. But if no node is near or preferred, followers come first, because they have less to do. */
+function socketOrder(calls: NodeCalls): readonly NodeAddress[] {
+  const { call, present, state } = calls;
+  if (call.location !== null || call.preferred !== undefined) return readOrder(calls);
+  const leader = state.hints.leader(present);
+  const others = present.members.filter((member) => member !== leader);
+  const first = Math.floor(state.world.random() * others.length);
+  return state.silent.last([
+    ...others.slice(first),
+    ...others.slice(0, first),
+    ...(leader === null ? [] : [leader]),
+  ]);
+}
