@@ -3,7 +3,7 @@ import { type Appended, type AppendTerms, type ProducerBatch, randomId } from ".
 import type { LogRecord } from "./codec.ts";
 
 /** How a producer gathers records into batches. */
-export interface Gathering {
+export interface BatchingOptions {
   /**
    * How long a record waits for others to share its batch, ms. A longer wait gives fewer batches, which cost less, but delays
    * each record. Choose the delay that your readers can accept.
@@ -40,13 +40,13 @@ const utf8 = new TextEncoder();
 export class Backlog {
   readonly batches: Batch[] = [];
   #memory = 0;
-  readonly #limits: Required<Gathering>;
+  readonly #limits: Required<BatchingOptions>;
   readonly #wake: () => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /** Calls `wake` when a batch is ready. */
-  constructor(gathering: Gathering, wake: () => void) {
-    const { lingerMs = 5, batchBytes = 262_144, batchRecords = recordsMax } = gathering;
+  constructor(options: BatchingOptions, wake: () => void) {
+    const { lingerMs = 5, batchBytes = 262_144, batchRecords = recordsMax } = options;
     this.#limits = {
       lingerMs,
       batchBytes: Math.min(batchBytes, bytesMax),
@@ -67,13 +67,13 @@ export class Backlog {
     const position = batch.add(record, bytes);
     this.#memory += bytes + recordCost;
     batch.closesLog = closesLog;
-    if (closesLog || batch.count === this.#limits.batchRecords) this.hurry();
-    else this.#timer ??= setTimeout(() => this.hurry(), this.#limits.lingerMs);
+    if (closesLog || batch.count === this.#limits.batchRecords) this.flush();
+    else this.#timer ??= setTimeout(() => this.flush(), this.#limits.lingerMs);
     return position;
   }
 
   /** Makes the last batch ready now, without waiting for more records. */
-  hurry(): void {
+  flush(): void {
     this.#stopWaiting();
     const last = this.batches.at(-1);
     if (last === undefined) return;
@@ -100,7 +100,7 @@ export class Backlog {
     const last = this.batches.at(-1);
     const hasRoom = last !== undefined && last.count < batchRecords && last.bytes + bytes <= batchBytes;
     if (hasRoom && !last.isSealed) return last;
-    if (last?.isReady === false) this.hurry();
+    if (last?.isReady === false) this.flush();
     const batch = new Batch();
     this.batches.push(batch);
     return batch;
@@ -168,7 +168,7 @@ export class Batch {
 }
 
 /** Which producer appends, and on which conditions. */
-export interface Identity extends Pick<AppendTerms, "fencingToken"> {
+export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   /**
    * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the earlier one of the same
    * name in this log. Give a name to stop the writes of an earlier program that seems dead but may still run.
@@ -189,21 +189,21 @@ export interface Identity extends Pick<AppendTerms, "fencingToken"> {
 }
 
 /**
- * The log sees 1,000 epochs for each epoch of `Identity`. So two producers that start together rarely collide, and each can still
+ * The log sees 1,000 epochs for each epoch of `ProducerIdentity`. So two producers that start together rarely collide, and each can still
  * raise its epoch.
  */
 const epochsEach = 1_000;
 
 /** Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these batches. */
-export class Numbering {
-  readonly #identity: Identity;
+export class Sequencer {
+  readonly #identity: ProducerIdentity;
   readonly #id: string;
   #epoch: number;
   #seq = 0;
   #hasStored = false;
 
   /** Throws a `TypeError` if the name is not valid. */
-  constructor(identity: Identity) {
+  constructor(identity: ProducerIdentity) {
     const { name = randomId(), epoch = Date.now() } = identity;
     if (!/^[!-+\--~]{1,255}$/.test(name))
       throw new TypeError(`"${name}" is not 1 to 255 visible ASCII characters without a comma.`);

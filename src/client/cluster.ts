@@ -28,7 +28,7 @@ export interface MembersChanged {
 export interface Leadership {
   /** The leader's number. */
   readonly leader: number;
-  /** Counts the elections of the cluster. */
+  /** Counts the elections of the shard. */
   readonly term: number;
 }
 
@@ -165,8 +165,8 @@ export class Cluster {
    * @example const { nodes, segments } = await cluster.purge("main");
    */
   purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
-    const question = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
-    return this.#connection.ask("POST", "cluster/purge", question);
+    const call = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
+    return this.#connection.ask("POST", "cluster/purge", call);
   }
 
   #splits(shard: string): string {

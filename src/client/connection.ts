@@ -33,7 +33,6 @@ export interface History {
   isUncertain: boolean;
 }
 
-/** A request. */
 export interface Call {
   /** The default is `GET`. */
   readonly method?: string;
@@ -52,7 +51,7 @@ export interface Call {
 }
 
 /** A request whose body and answer are JSON. */
-interface Question extends Omit<Call, "method" | "path" | "body"> {
+interface JsonCall extends Omit<Call, "method" | "path" | "body"> {
   /** The body, in the names of the API. */
   readonly json?: object | undefined;
 }
@@ -102,24 +101,24 @@ export class Connection {
   }
 
   /** The JSON of the answer, with its names in camel case. Throws as `request` does. */
-  async ask<T>(method: string, path: string, { json, ...question }: Question = {}): Promise<T> {
+  async ask<T>(method: string, path: string, { json, ...call }: JsonCall = {}): Promise<T> {
     const body = json && {
-      headers: { ...question.headers, "Content-Type": "application/json" },
+      headers: { ...call.headers, "Content-Type": "application/json" },
       body: JSON.stringify(json),
     };
-    return camelCased<T>(await this.json({ method, path, ...question, ...body }));
+    return camelCased<T>(await this.json({ method, path, ...call, ...body }));
   }
 
   /** All items of a list that the API gives in pages. `name` is the field that holds them. */
   async *list<Item>(
     name: string,
     path: string,
-    { query, signal }: Question,
+    { query, signal }: JsonCall,
   ): AsyncGenerator<Item, void, undefined> {
     let cursor: string | undefined;
     do {
-      const question = { query: { limit: listedMax, ...query, cursor }, signal };
-      const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, question);
+      const call = { query: { limit: listedMax, ...query, cursor }, signal };
+      const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, call);
       yield* page[name] as readonly Item[];
       cursor = (page.cursor as string | null) ?? undefined;
     } while (cursor !== undefined);
@@ -132,7 +131,7 @@ export class Connection {
   async request<T>(call: Call, read: (answer: Answer) => T): Promise<T> {
     const { history = { isUncertain: false }, signal } = call;
     try {
-      return await this.#insist(call, history, read);
+      return await this.#retry(call, history, read);
     } catch (error) {
       signal?.throwIfAborted();
       throw history.isUncertain && !isConclusive(error) ? new OutcomeUnknownError(error) : error;
@@ -166,7 +165,7 @@ export class Connection {
     return typeof token === "function" ? within(Promise.resolve(token(refused)), signal) : token;
   }
 
-  async #insist<T>(call: Call, history: History, read: (answer: Answer) => T): Promise<T> {
+  async #retry<T>(call: Call, history: History, read: (answer: Answer) => T): Promise<T> {
     const { signal } = call;
     const isRead = (call.method ?? "GET") === "GET";
     const deadline = performance.now() + (this.options.retryForMs ?? retryForMs);
@@ -216,7 +215,10 @@ export class Connection {
     }
     this.#isKnown ||= "value" in result || !isProblem(result.error, "unreachable", "unexpected-answer");
     this.options.onAttempt?.({
-      ...{ method, url: this.url(path, query), attempt, status: answer?.status ?? null },
+      method,
+      url: this.url(path, query),
+      attempt,
+      status: answer?.status ?? null,
       durationMs: performance.now() - startedAt,
       ...("error" in result ? { error: result.error } : {}),
     });

@@ -78,7 +78,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
 
   async *#work(lease: Lease, from: number): AsyncGenerator<LogRecord<Json>, void, undefined> {
     for await (const record of this.#follow({ from, signal: lease.signal })) {
-      await lease.hand(record.seq);
+      await lease.deliver(record.seq);
       yield record;
       if (this.#options.commit !== "manual") lease.done();
     }
@@ -152,7 +152,7 @@ class Lease {
   }
 
   /** Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has ended. */
-  async hand(seq: number): Promise<void> {
+  async deliver(seq: number): Promise<void> {
     while (Date.now() >= this.#until) await within(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
     this.#next = seq + 1;
@@ -212,7 +212,7 @@ class Lease {
     const { signal } = this.#ended;
     for (let attempt = 1; !signal.aborted; attempt += 1) {
       try {
-        if (attempt > 1) await this.#look(signal);
+        if (attempt > 1) await this.#refresh(signal);
         this.#saved = await this.#write(ms, signal);
         return;
       } catch (error) {
@@ -224,7 +224,7 @@ class Lease {
   }
 
   /** Finds out whether an earlier write has taken effect, or another worker has taken the lease. */
-  async #look(signal: AbortSignal): Promise<void> {
+  async #refresh(signal: AbortSignal): Promise<void> {
     const { version, lease } = await this.#consumer.get({ signal });
     if (lease?.holder !== this.#holder) this.#ended.abort(takenOver);
     this.#version = version;

@@ -1,6 +1,6 @@
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
-import { Backlog, type Batch, type Gathering, type Identity, Numbering } from "./backlog.ts";
+import { Backlog, type Batch, type BatchingOptions, type ProducerIdentity, Sequencer } from "./backlog.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
@@ -64,9 +64,9 @@ export class Delivery {
   readonly backlog: Backlog;
   readonly #connection: Connection;
   readonly #log: string;
-  readonly #numbering: Numbering;
+  readonly #sequencer: Sequencer;
   readonly #signal: AbortSignal;
-  #isAtWork = false;
+  #isRunning = false;
   #session: Session | null = null;
   #sessionAfter = 0;
   /** The error that has ended the delivery. */
@@ -75,11 +75,16 @@ export class Delivery {
   #failure: { readonly error: unknown } | null = null;
 
   /** The signal ends the delivery at once. */
-  constructor(connection: Connection, log: string, options: Identity & Gathering, signal: AbortSignal) {
+  constructor(
+    connection: Connection,
+    log: string,
+    options: ProducerIdentity & BatchingOptions,
+    signal: AbortSignal,
+  ) {
     this.backlog = new Backlog(options, () => this.#wake());
     this.#connection = connection;
     this.#log = log;
-    this.#numbering = new Numbering({ ...options });
+    this.#sequencer = new Sequencer({ ...options });
     this.#signal = signal;
     signal.addEventListener("abort", () => this.#wake(), { once: true });
   }
@@ -103,12 +108,12 @@ export class Delivery {
   /** Appends the batches that are ready. */
   #wake(): void {
     if (this.#session !== null) this.#send(this.#session);
-    if (!this.#isAtWork) void this.#work();
+    if (!this.#isRunning) void this.#work();
   }
 
   async #work(): Promise<void> {
     const { batches } = this.backlog;
-    this.#isAtWork = true;
+    this.#isRunning = true;
     try {
       while (batches.length > 0) {
         this.#signal.throwIfAborted();
@@ -120,7 +125,7 @@ export class Delivery {
     } catch (error) {
       this.#stop(error);
     }
-    this.#isAtWork = false;
+    this.#isRunning = false;
   }
 
   /** Appends over a session, until anything goes wrong in it. */
@@ -179,8 +184,8 @@ export class Delivery {
   #send(session: Session): void {
     for (let next = this.#next(session); next !== undefined; next = this.#next(session)) {
       const id = session.sent;
-      const terms = apiTerms(this.#numbering.terms(id, next));
-      const producer = this.#numbering.batch(id);
+      const terms = apiTerms(this.#sequencer.terms(id, next));
+      const producer = this.#sequencer.batch(id);
       const head = JSON.stringify({ kind: "append", id, log: this.#log, producer, ...terms });
       session.socket.send(`${head.slice(0, -1)},"records":[${next.seal()}]}`);
       session.sent += 1;
@@ -206,7 +211,7 @@ export class Delivery {
   #assertOwn({ duplicate }: Appended): void {
     if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
     const detail = "Another producer of this name has the same epoch.";
-    const { epoch } = this.#numbering.batch(0);
+    const { epoch } = this.#sequencer.batch(0);
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
 
@@ -228,8 +233,8 @@ export class Delivery {
 
   /** Appends the first batch over HTTP, until its outcome is known. */
   async #appendAlone(first: Batch): Promise<void> {
-    const producer = this.#numbering.batch(0);
-    const options = { ...this.#numbering.terms(0, first), signal: this.#signal, history: first };
+    const producer = this.#sequencer.batch(0);
+    const options = { ...this.#sequencer.terms(0, first), signal: this.#signal, history: first };
     try {
       this.#stored(await appendBatch(this.#connection, this.#log, [first.seal()], producer, options));
     } catch (error) {
@@ -242,28 +247,28 @@ export class Delivery {
   /** Called when the first batch is stored. */
   #stored(appended: Appended): void {
     this.#connection.saw(appended.index);
-    this.#numbering.advance();
+    this.#sequencer.advance();
     this.backlog.shift()?.pass(appended);
   }
 
   /** Handles a refusal of the first batch. Throws the error if it ends the producer. */
   #refused(error: TimberlineError): void {
-    const numbering = this.#numbering;
+    const sequencer = this.#sequencer;
     if (isProblem(error, "batch-trimmed")) {
       // The batch was stored, but its position is no longer known.
-      numbering.advance();
+      sequencer.advance();
       this.backlog.shift()?.fail(error);
       return;
     }
     for (const batch of this.backlog.batches) batch.isUncertain = false;
     if (isUnfit(error)) {
       this.#fail(error);
-      numbering.renew();
+      sequencer.renew();
     } else if (isProblem(error, "producer-sequence-gap")) {
       // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
-      numbering.renew();
-    } else if (isProblem(error, "stale-producer-epoch") && numbering.isOfPredecessor(error.problem.epoch)) {
-      numbering.renew(error.problem.epoch);
+      sequencer.renew();
+    } else if (isProblem(error, "stale-producer-epoch") && sequencer.isOfPredecessor(error.problem.epoch)) {
+      sequencer.renew(error.problem.epoch);
     } else {
       throw error;
     }

@@ -116,16 +116,16 @@ export async function answerTo(
   signal?: AbortSignal,
 ): Promise<Answer> {
   const late = new AbortController();
-  const giveUp = (): void => late.abort(new Error("no answer in time"));
+  const timeOut = (): void => late.abort(new Error("no answer in time"));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
-  let timer = setTimeout(giveUp, patienceMs);
+  let timer = setTimeout(timeOut, patienceMs);
   try {
     const { ok, status, headers, body } = await send(late.signal);
     let text = "";
     for await (const piece of piecesOf(body, late.signal)) {
       text += piece;
       clearTimeout(timer);
-      timer = setTimeout(giveUp, silenceMs);
+      timer = setTimeout(timeOut, silenceMs);
     }
     return { ok, status, headers, text };
   } finally {

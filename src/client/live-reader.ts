@@ -29,11 +29,11 @@ export interface TailOptions<From = Position> extends Pick<ReadOptions, "consist
    * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
    * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is read `cached`
    */
-  readonly via?: Way;
+  readonly via?: Transport;
 }
 
 /** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
-type Way = "websocket" | "events" | "poll";
+type Transport = "websocket" | "events" | "poll";
 
 type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, undefined>;
 
@@ -46,7 +46,7 @@ const pollMs = 30_000;
  * that lives only for a second.
  */
 const shortMs = 400;
-/** The time after which a better way is tried again, ms. The network may have changed. */
+/** The time after which a better transport is tried again, ms. The network may have changed. */
 const retryMs = 600_000;
 /** The time between two pings on a WebSocket, ms. The runtime answers them without waking the node. */
 const pingMs = 1_000;
@@ -63,11 +63,11 @@ export class LiveReader {
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
   readonly #heartbeat = new Heartbeat(pingMs);
-  /** The ways that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
-  readonly #ways: readonly Way[];
-  /** How many of the ways have failed although requests work, and when the last one did. */
-  #waysFailed = 0;
-  #wayFailedAt = 0;
+  /** The transports that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
+  readonly #transports: readonly Transport[];
+  /** How many of the transports have failed although requests work, and when the last one did. */
+  #transportsFailed = 0;
+  #transportFailedAt = 0;
   /** The first record that is not read yet. */
   #next = 0;
   #failures = 0;
@@ -76,7 +76,7 @@ export class LiveReader {
   /** When the server last said that the log is crowded. For `retryMs` after that, the live reader polls through the cache. */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
-  /** Throws a `TypeError` if this runtime does not have the way that the options force. */
+  /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
   constructor(connection: Connection, path: string, options: TailOptions<Start>, signal: AbortSignal) {
     this.#connection = connection;
     this.#path = path;
@@ -84,7 +84,7 @@ export class LiveReader {
     this.#signal = signal;
     const hasSocket = webSocketOf(connection.options) !== null;
     if (options.via === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
-    this.#ways = hasSocket ? ["websocket", "events"] : ["events"];
+    this.#transports = hasSocket ? ["websocket", "events"] : ["events"];
   }
 
   async *pages(): Pages<void> {
@@ -95,12 +95,12 @@ export class LiveReader {
       yield page;
       this.#taken();
       if (page.closed) return;
-      if (performance.now() - this.#wayFailedAt > retryMs) this.#waysFailed = 0;
+      if (performance.now() - this.#transportFailedAt > retryMs) this.#transportsFailed = 0;
       if (page.isCrowded) this.#crowdedAt = performance.now();
-      const best = this.#consistency === "cached" ? "poll" : this.#ways[this.#waysFailed];
-      const way = this.#options.via ?? best ?? "poll";
-      if (way === "poll") page = await this.#poll();
-      else if ((yield* this.#follow(way, page)) === "closed") return;
+      const best = this.#consistency === "cached" ? "poll" : this.#transports[this.#transportsFailed];
+      const transport = this.#options.via ?? best ?? "poll";
+      if (transport === "poll") page = await this.#poll();
+      else if ((yield* this.#follow(transport, page)) === "closed") return;
       else page = await this.#nextPage();
     }
   }
@@ -113,12 +113,12 @@ export class LiveReader {
   }
 
   /** Follows the log over one connection. */
-  async *#follow(way: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
+  async *#follow(transport: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
     const beganAt = performance.now();
     const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency) };
     let isOpen = false;
     const live =
-      way === "websocket"
+      transport === "websocket"
         ? followSocket(this.#connection, this.#path, query, this.#heartbeat, this.#signal, ttlS)
         : followEvents(this.#connection, this.#path, query, this.#signal);
     for await (const update of live) {
@@ -132,8 +132,8 @@ export class LiveReader {
       this.#taken();
     }
     if (!isOpen) {
-      this.#waysFailed += 1;
-      this.#wayFailedAt = performance.now();
+      this.#transportsFailed += 1;
+      this.#transportFailedAt = performance.now();
     }
     await this.#backOff(beganAt);
     return "lost";
@@ -221,7 +221,7 @@ async function* followSocket(
   signal: AbortSignal,
   ttlS: number | undefined,
 ): Live {
-  const stopRenewing = ttlS === undefined ? undefined : keepAlive(connection, path, ttlS, signal);
+  const stopRenewing = ttlS === undefined ? undefined : keepRenewing(connection, path, ttlS, signal);
   let socket: Socket<Message> | undefined;
   /** Credit to give, bytes. */
   let due = 0;
@@ -252,7 +252,7 @@ const renewalMsMax = 86_400_000;
  * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams renew it by
  * themselves. A socket can't, because its node sleeps while it is idle.
  */
-function keepAlive(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
+function keepRenewing(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
   const over = new AbortController();
   const release = whenAborted(signal, () => over.abort());
   const renew = async (): Promise<void> => {

@@ -1,12 +1,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AppendOptions } from "./appending.ts";
-import type { Backlog, Gathering, Identity, RecordPosition } from "./backlog.ts";
+import type { Backlog, BatchingOptions, ProducerIdentity, RecordPosition } from "./backlog.ts";
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
 
 /** Who a producer is, and how it gathers records into batches. */
-export interface ProducerOptions extends Identity, Gathering {
+export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
   /**
    * Ends the producer at once. Records that were sent and have no answer yet fail with an `OutcomeUnknownError`.
    * @default none
@@ -87,7 +87,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
    */
   async flush(): Promise<void> {
     const last = this.#backlog.batches.at(-1);
-    this.#backlog.hurry();
+    this.#backlog.flush();
     await last?.settled();
     this.#delivery.throwIfFailed();
   }

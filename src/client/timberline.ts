@@ -63,7 +63,7 @@ export class Timberline {
   readonly #pools = new Map<string, ProducerPool>();
 
   constructor(options: TimberlineOptions) {
-    this.#connection = new Connection({ ...options, token: keptToken(options.token) });
+    this.#connection = new Connection({ ...options, token: cachedToken(options.token) });
   }
 
   /**
@@ -133,7 +133,7 @@ export class Timberline {
 const spareMs = 10_000;
 
 /** Caches the tokens of a function: it is called again only if its last token was refused, or expires soon. */
-function keptToken(source: TokenSource | undefined): TokenSource | undefined {
+function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   if (typeof source !== "function") return source;
   let last: Promise<string> | null = null;
   return async (refused) => {

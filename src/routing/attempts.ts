@@ -41,7 +41,6 @@ export function withLimit(problem: Problem, limit: AccountLimit | undefined): Pr
 export const limitReached = (limit: AccountLimit | undefined): Problem =>
   withLimit(new Problem("account-limit", "This can't be served now."), limit);
 
-/** The problem for a node's failure. */
 export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): Problem {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);

@@ -18,7 +18,7 @@ import type { Nodes } from "./world.ts";
  * `node-lost` and `cluster-incomplete`.
  */
 export async function bootstrap(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
-  const incomplete = `Not all nodes of the cluster ${shard.name} could be reached.`;
+  const incomplete = `Not all nodes of the shard ${shard.name} could be reached.`;
   await reachingAll(timeoutMs, setUpAll(nodes, shard, timeoutMs), incomplete);
 }
 
@@ -90,7 +90,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly Nod
   const again = await Promise.all(empty.map((member) => nodes.status(member)));
   const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
   if (lost.length === 0) return;
-  const detail = `The cluster ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
+  const detail = `The shard ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
   throw new Problem("node-lost", detail, { members: { nodes: lost } });
 }
 
@@ -103,7 +103,7 @@ async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise
 /** Starts a prepared node. Throws the problem `node-lost`. */
 export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<void> {
   if (await nodes.start(member)) return;
-  const detail = `Node ${member.id} of the cluster ${member.shard} lost its storage while it was set up.`;
+  const detail = `Node ${member.id} of the shard ${member.shard} lost its storage while it was set up.`;
   throw new Problem("node-lost", detail, { members: { nodes: [member.id] } });
 }
 

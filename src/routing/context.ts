@@ -52,7 +52,7 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
 export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
   call.deadline - api.world.now();
 
-/** State that all resources share in the memory of one isolate: known leaders, members and shards. It is kept by the names of shards, so a new `CLUSTER` inherits none of it. */
+/** What all requests of one isolate share. It is kept by the names of shards, so a new `CLUSTER` inherits none of it. */
 export interface Api {
   readonly world: World;
   readonly router: Router;
@@ -60,7 +60,6 @@ export interface Api {
   readonly membership: MembershipCache;
 }
 
-/** Creates the state of an isolate. */
 export function createApi(world: World): Api {
   const membership = new MembershipCache();
   const router = new Router(world, membership);
@@ -102,7 +101,10 @@ export function askShard<Q extends Exclude<Query, LogQuery>>(
   return api.router.query(call, shard, () => request);
 }
 
-const requestOf = <Q extends Query>(query: Q, { consistency, min_index }: Freshness): QueryRequest<Q> => ({
+export const requestOf = <Q extends Query>(
+  query: Q,
+  { consistency, min_index }: Freshness,
+): QueryRequest<Q> => ({
   kind: "query",
   query,
   consistency,
@@ -153,7 +155,7 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
   return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
-/** The outcome of a command. Throws the problems of `Router.command`, and those of refusals. */
+/** Sends a command to the leader of its log. Throws the problems of `Router.command`, and those of refusals. */
 export async function carryOut<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,

@@ -66,7 +66,7 @@ const probeEveryMs = 1_000;
 const statusCheckMs = 5_000;
 
 /** What shows that a node is at work. Times are in ms. */
-interface Service {
+interface Liveness {
   /** When it last served a request that needs a leader, and a moving average of how long such requests took. */
   servedAt: number;
   usualMs: number;
@@ -76,7 +76,7 @@ interface Service {
 }
 
 /** A call whose node is watched. */
-interface Watched {
+interface WatchedCall {
   readonly hedgeMs: number;
   /** How long the call may wait for records, ms. */
   readonly waitMs: number;
@@ -97,7 +97,7 @@ export class SilentNodes {
   readonly #leaderless = new Set<string>();
   /** When the next status check is due, for each shard whose members are all silent or know no leader. */
   readonly #statusCheckAt = new Map<string, number>();
-  readonly #services = new Map<string, Service>();
+  readonly #liveness = new Map<string, Liveness>();
   readonly #failed = new Set<string>();
 
   missed(node: NodeAddress, now: number): void {
@@ -122,28 +122,28 @@ export class SilentNodes {
   /** A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
-    const service = this.#serviceOf(node);
-    service.servedAt = now;
-    service.usualMs += (Math.min(tookMs, hedgeMs) - service.usualMs) / 8;
+    const liveness = this.#livenessOf(node);
+    liveness.servedAt = now;
+    liveness.usualMs += (Math.min(tookMs, hedgeMs) - liveness.usualMs) / 8;
   }
 
   /**
    * When a call counts as slow: after twice the node's usual time, and not while the node serves other requests or answers probes.
    * So a node that is only busy, or lets a tenant wait for its quota, gets one probe at a time instead of a hedge for each request.
    */
-  watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: Watched): SlowCall {
-    const service = this.#serviceOf(node);
-    const patienceMs = Math.max(hedgeMs, 2 * service.usualMs);
+  watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
+    const liveness = this.#livenessOf(node);
+    const patienceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // A clock may have gone back, and timers round.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     const notify = (): number => {
-      const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : service.confirmedAt;
-      const quietInMs = leftAfter(Math.max(service.servedAt, confirmedAt), patienceMs);
+      const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
+      const quietInMs = leftAfter(Math.max(liveness.servedAt, confirmedAt), patienceMs);
       if (quietInMs > 0) return quietInMs;
-      if (probe !== undefined && leftAfter(service.probedAt, patienceMs) <= 0) {
-        service.probedAt = now();
+      if (probe !== undefined && leftAfter(liveness.probedAt, patienceMs) <= 0) {
+        liveness.probedAt = now();
         void probe().then((isThere) => {
-          if (isThere) service.confirmedAt = now();
+          if (isThere) liveness.confirmedAt = now();
         });
       }
       const silentInMs = leftAfter(confirmedAt, 2 * patienceMs);
@@ -155,16 +155,16 @@ export class SilentNodes {
     return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : patienceMs), notify };
   }
 
-  #serviceOf(node: NodeAddress): Service {
+  #livenessOf(node: NodeAddress): Liveness {
     const never = Number.NEGATIVE_INFINITY;
-    const service = this.#services.get(nameOf(node)) ?? {
+    const liveness = this.#liveness.get(nameOf(node)) ?? {
       servedAt: never,
       usualMs: 0,
       probedAt: never,
       confirmedAt: never,
     };
-    this.#services.set(nameOf(node), service);
-    return service;
+    this.#liveness.set(nameOf(node), liveness);
+    return liveness;
   }
 
   /** Whether the last call to a node has failed, and was not only slow. */

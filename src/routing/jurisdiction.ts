@@ -2,6 +2,7 @@ import { firstSlotOf } from "../core/log/slot.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import { type Env, isLocal } from "../protocol/platform/env.ts";
 import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
+import { DispatcherClient } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
 
@@ -37,9 +38,12 @@ export function assertWithin(
   );
 }
 
-/** The nodes and the dispatchers in the jurisdiction. They throw the problem `misconfigured`. */
+/** The nodes and a cluster's dispatcher, in the jurisdiction. They throw the problem `misconfigured`. */
 export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inside(env.NODES, env);
-export const dispatchersOf = (env: Env): DurableObjectNamespace => inside(env.DISPATCHERS, env);
+export const dispatcherOf = (
+  env: Env,
+  cluster: { readonly name: string; readonly regions: readonly string[] },
+) => new DispatcherClient(inside(env.DISPATCHERS, env), cluster.name, cluster.regions[0]);
 
 function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);

@@ -38,7 +38,6 @@ export class LeaderHints {
     this.#silent = silent;
   }
 
-  /** The last known leader of a shard. */
   leader(shard: Shard): NodeAddress | null {
     const { leader } = this.#of(shard);
     return shard.members.find((member) => member.id === leader) ?? null;
@@ -59,7 +58,7 @@ export class LeaderHints {
     return window !== undefined && now - window.at < windowMs ? window.id : null;
   }
 
-  /** `target` carried out a command. */
+  /** `target` has executed a command. */
   answered(shard: Shard, { node, mayForward }: Target, heard: Answer["window"], now: number): void {
     const before = this.#of(shard);
     const leader = heard?.leader ?? (mayForward ? null : node.id);
@@ -76,7 +75,7 @@ export class LeaderHints {
     this.#hints.set(shard.name, { leader, isDoubtful: this.#of(shard).isDoubtful });
   }
 
-  /** `target` did not carry out a command. Returns where the command may go next. */
+  /** `target` did not execute a command. Returns where the command may go next. */
   failed(shard: Shard, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
     const isLost = failure.reason === "outcome-unknown";
     const isDoubtful = isLost || this.#of(shard).isDoubtful;

@@ -8,9 +8,9 @@ import { type Attempts, shardLost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import {
+  type Discovery,
   isLed,
   nodesSeenBy,
-  type Others,
   orElse,
   type ShardStatus,
   search,
@@ -63,13 +63,13 @@ export async function checkStatus(
   };
   const { members } = calls.present;
   // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has the records.
-  const others: Others = async (ask, asked, found) => {
+  const discover: Discovery = async (ask, asked, found) => {
     await orElse(timeoutMs / 2, asked, null);
     if (isLed(found)) return;
     const record = await tryBootstrapRecord(call.nodes, shard, null, (until - world.now()) / 2);
     await ask([...shard.members, ...nodesSeenBy(record, shard)], until - world.now());
   };
-  const seen = await shardStatus(call.nodes, members, timeoutMs, learn, others, call.graceMs);
+  const seen = await shardStatus(call.nodes, members, timeoutMs, learn, discover, call.graceMs);
   if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
   // The nodes of a shard that is only planned must be empty.
   if (shard.isSplitOff && !membership.shards(shard)?.some(({ name }) => name === shard.name)) return seen;

@@ -10,11 +10,11 @@ import { NODES_MAX, recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
 /** A node's status, or why there is none. `absent`: the node belongs to no shard. */
-type Found = Status | "absent" | "unreachable";
+type StatusAnswer = Status | "absent" | "unreachable";
 
 /** The status of the nodes of a shard, as far as they can be reached. */
 export interface ShardStatus {
-  readonly found: ReadonlyMap<NodeId, Found>;
+  readonly found: ReadonlyMap<NodeId, StatusAnswer>;
   /** Why nodes are `unreachable`. */
   readonly errors: ReadonlyMap<NodeId, TransportError>;
   /** The limit of the account that keeps a node from answering, if one does. */
@@ -30,7 +30,7 @@ export interface ShardStatus {
 }
 
 /** Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
-export type Others = (
+export type Discovery = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
   found: ShardStatus["found"],
@@ -45,11 +45,11 @@ export async function shardStatus(
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
-  others?: Others,
+  discover?: Discovery,
   graceMs?: number,
 ): Promise<ShardStatus> {
   const majority = Promise.withResolvers<void>();
-  const found = new Map<NodeId, Found>();
+  const found = new Map<NodeId, StatusAnswer>();
   const errors = new Map<NodeId, TransportError>();
   const askAll = (all: readonly NodeAddress[], waitMs: number): Promise<unknown> =>
     Promise.all(all.map((member) => ask(member, waitMs)));
@@ -64,14 +64,11 @@ export async function shardStatus(
     await askAll(addressesOf(member.shard, answer.configuration), waitMs);
   };
   const asked = askAll(members, timeoutMs);
-  const all = Promise.all([asked, others?.(askAll, asked, found)]);
+  const all = Promise.all([asked, discover?.(askAll, asked, found)]);
   const agreed = majority.promise.then(() => orElse(graceMs ?? 0, all, null));
   const afterElection = async (): Promise<unknown> => {
-    if (
-      graceMs === undefined ||
-      (await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null
-    )
-      return all;
+    if (graceMs === undefined) return all;
+    if ((await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null) return all;
     // The nodes that have answered may have been in the middle of an election.
     const again = members.filter(({ id }) => typeof found.get(id) === "object");
     for (const status of await Promise.all(again.map((one) => statusOf(nodes, one, graceMs))))
@@ -141,7 +138,6 @@ export function membersFound(
   return configuration === null ? members : addressesOf(name, configuration);
 }
 
-/** The addresses of the members of a configuration. */
 function addressesOf(shard: string, configuration: Configuration): readonly NodeAddress[] {
   return membersOf(configuration)
     .toSorted((a, b) => a - b)
@@ -154,7 +150,7 @@ export async function statusOf(
   member: NodeAddress,
   timeoutMs: number,
   failed?: (error: TransportError) => void,
-): Promise<Found> {
+): Promise<StatusAnswer> {
   const late = (): TransportError =>
     new TransportError(`node ${member.shard}/${member.id} did not answer in time`);
   try {
@@ -166,7 +162,7 @@ export async function statusOf(
   }
 }
 
-/** A shard's bootstrap record after it has stored `update`, if it answers within `timeoutMs`. */
+/** Stores `update`, and returns the shard's bootstrap record, if its object answers within `timeoutMs`. */
 export function tryBootstrapRecord(
   nodes: Nodes,
   shard: Shard,
@@ -216,10 +212,10 @@ export async function search(
 ): Promise<{ readonly seen: ShardStatus; readonly shards: number | null }> {
   const asking = tryBootstrapRecord(nodes, shard, null, searchStepMs);
   const later = asking.then((record) => nodesSeenBy(record, shard));
-  const others: Others = async (ask) => ask(await later, searchStepMs);
-  let seen = await shardStatus(nodes, [...known, ...shard.members], searchStepMs, heard, others);
+  const discover: Discovery = async (ask) => ask(await later, searchStepMs);
+  let seen = await shardStatus(nodes, [...known, ...shard.members], searchStepMs, heard, discover);
   const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
-  // Only answers after that of the bootstrap record show a loss, because another caller may be setting the nodes up.
+  // Only answers that come after the bootstrap record show a loss, because another caller may be setting the nodes up.
   if (record !== null && isEmpty(seen)) seen = await shardStatus(nodes, asked, searchStepMs, heard);
   // Only the shards of the bootstrap get requests before they are set up.
   const mayBeNew = !shard.isSplitOff;

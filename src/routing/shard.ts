@@ -95,24 +95,13 @@ function configuredShards({ SHARDS = "" }: Env): number {
   throw new Problem("misconfigured", `SHARDS is "${SHARDS}"; it must be one of ${shardCounts.join(", ")}.`);
 }
 
-let last: (Record<"regions" | "shards" | "jurisdiction", unknown> & { readonly shard: Shard }) | null = null;
+let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
 /** This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function firstShard(env: Env): Shard {
-  const regions = regionsInCode ?? env.REGIONS ?? regionsByDefault;
-  const { SHARDS: shards, JURISDICTION: jurisdiction } = env;
   const name = clusterNameFrom(env);
-  if (
-    last?.shard.name !== name ||
-    last.regions !== regions ||
-    last.shards !== shards ||
-    last.jurisdiction !== jurisdiction
-  )
-    last = {
-      regions,
-      shards,
-      jurisdiction,
-      shard: shardOf(name, ownRegions(env), configuredShards(env)),
-    };
+  const variables = `${name}|${regionsInCode ?? env.REGIONS}|${env.SHARDS}|${env.JURISDICTION}`;
+  if (last?.variables !== variables)
+    last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
   return last.shard;
 }

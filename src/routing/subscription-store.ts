@@ -4,7 +4,6 @@ import { firstSlotOf } from "../core/log/slot.ts";
 import { createCommand } from "../core/log/state.ts";
 import type { Command, MetadataCommand } from "../core/log/types.ts";
 import type { MetadataEntry } from "../core/log/view.ts";
-import { toIndex } from "../core/raft/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import {
   decodeSubscription,
@@ -14,7 +13,7 @@ import {
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Carried, Query } from "../protocol/transport/requests.ts";
 import { outcomeUnknown } from "./attempts.ts";
-import { type Api, firstShardFor, inEach, type RequestContext } from "./context.ts";
+import { type Api, firstShardFor, inEach, newest, type RequestContext, requestOf } from "./context.ts";
 import type { Shard } from "./shard.ts";
 import type { Call } from "./world.ts";
 
@@ -199,8 +198,7 @@ export function backingOf(api: Api, begin: () => Call): Backing {
     },
     async query<Q extends Query>(query: Q, slot = 0) {
       const { call, shard } = await context(slot);
-      const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-      return (await api.router.query(call, shard, () => request)).result;
+      return (await api.router.query(call, shard, () => requestOf(query, newest))).result;
     },
   };
 }

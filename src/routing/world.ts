@@ -59,7 +59,7 @@ export interface Nodes {
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
   /** Lets a node take part. False: it was never prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** A bootstrap record, after it has stored `update`. Null: nothing. */
+  /** Stores `update`, and returns the bootstrap record. Null: there is none. */
   bootstrapRecord(address: NodeAddress, update: BootstrapRecord | null): Promise<BootstrapRecord | null>;
   /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;

@@ -107,7 +107,6 @@ function isOneOf(kinds: readonly string[], kind: string): boolean {
   return kinds.includes(kind);
 }
 
-/** Whether a page has no records. */
 export function isEmpty({ from, next }: Page): boolean {
   return next <= from;
 }

@@ -7,10 +7,10 @@ import type { Message } from "../../core/raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
-import type { Answer, Failure, FailureReason, NodeAddress, Reply, Request } from "./requests.ts";
+import type { Answer, Failure, NodeAddress, Reply, Request } from "./requests.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
-import { reach, TransportError } from "./transport-error.ts";
+import { nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, ms. */
 const graceMs = 500;
@@ -81,7 +81,7 @@ export async function sendMessages(
   messages: readonly Message[],
   timeoutMs: number,
 ): Promise<readonly Message[]> {
-  return post(link, paths.messages, carrying(encodeMessages(messages)), timeoutMs, decodeMessages);
+  return post(link, paths.messages, initWith(encodeMessages(messages)), timeoutMs, decodeMessages);
 }
 
 /** Shared by all requests of this isolate. */
@@ -89,7 +89,7 @@ const clocks = new Clocks();
 
 /**
  * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock. Throws
- * `TransportError` if the request may have been carried out. A limit of the account is always a `Failure`, so that a node
+ * `TransportError` if the request may have been executed. A limit of the account is always a `Failure`, so that a node
  * can pass it on.
  */
 export async function askNode<R extends Request>(
@@ -133,7 +133,7 @@ async function askOnce<R extends Request>(
   const body = encodeCall({ request, ...options });
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await post(link, paths.call, carrying(body), options.timeoutMs + graceMs, decode);
+    return await post(link, paths.call, initWith(body), options.timeoutMs + graceMs, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
@@ -172,7 +172,7 @@ export interface BootstrapRecord {
   readonly lastId: number;
 }
 
-/** Reads a bootstrap record, after it has stored `update`. Null: it has never stored any. Throws `TransportError`. */
+/** Stores `update`, and returns the bootstrap record. Null: there is none. Throws `TransportError`. */
 export function askBootstrapRecord(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -213,7 +213,7 @@ export async function openSocket(
   timeoutMs: number,
   after?: After,
 ): Promise<Response> {
-  const url = urlOf(`${paths.socket}?${new URLSearchParams({ opening })}`);
+  const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
   const { name, stub } = openLink(nodes, address);
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), after);
@@ -226,10 +226,8 @@ export async function abortNode(
   erase = false,
 ): Promise<void> {
   const path = erase ? `${paths.abort}?erase` : paths.abort;
-  await post(openLink(nodes, address), path, { body: "" }, graceMs, parse).catch((error: unknown) => {
-    // The object dies before it can answer.
-    if (!(error instanceof TransportError)) throw error;
-  });
+  // The object dies before it can answer.
+  await post(openLink(nodes, address), path, { body: "" }, graceMs, parse).catch(nullIfUnreachable);
 }
 
 /** A call that is not a request. Its body and its answer are JSON, or empty. */
@@ -246,30 +244,23 @@ async function control<T>(
 function post<T>(
   { name, stub, after }: NodeLink,
   path: string,
-  carried: RequestInit,
+  init: RequestInit,
   timeoutMs: number,
   decode: (body: Uint8Array) => T,
 ): Promise<T> {
   const use = async (signal: AbortSignal): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
-    const response = await stub.fetch(urlOf(path), { method: "POST", ...carried, signal });
+    const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
     const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
     if (response.ok) return decode(body);
-    const refusal = refusals[response.status] ?? null;
+    // During a deployment, a node of the older version may not know the request. Then nothing has happened.
+    const refusal = response.status === 400 ? "upgrade-in-progress" : null;
     throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
   };
   return reach(`node ${name}`, timeoutMs, use, after);
 }
 
-/** Why a node refuses a request, by the status of its answer. Nothing has happened. */
-const refusals: Readonly<Record<number, FailureReason>> = {
-  // The node runs an older version, which does not know the request.
-  400: "upgrade-in-progress",
-};
-
 const origin = "https://node";
-
-const urlOf = (path: string): string => `${origin}${path}`;
 
 /** The path of a request to a node's object: one of `paths`. */
 export function pathOf({ url }: globalThis.Request): string {
@@ -290,7 +281,7 @@ export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | 
 }
 
 /** How a call carries its body: in the headers if it is short. */
-function carrying(body: Uint8Array): RequestInit {
+function initWith(body: Uint8Array): RequestInit {
   const headers = inHeaders(body);
   return headers === null ? { body } : { headers };
 }

@@ -1,8 +1,8 @@
 import { stubOf } from "./calls.ts";
 import type { SubscriptionDelays } from "./status.ts";
-import { reach, TransportError } from "./transport-error.ts";
+import { nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
-/** The paths of the object that delivers for a cluster's subscriptions. No route from outside leads to them. */
+/** The paths that a dispatcher serves. No route from outside leads to them. */
 export const dispatcherPaths = {
   notify: "/notify",
   operation: "/operation",
@@ -12,12 +12,6 @@ export const dispatcherPaths = {
   keys: "/keys",
   erase: "/erase",
 } as const;
-
-/** The cluster of a dispatcher. The dispatcher is placed in the first of these regions when it is first reached. */
-export interface DeliveredCluster {
-  readonly name: string;
-  readonly regions: readonly string[];
-}
 
 /** How long it may take to record a notification, ms. */
 const callTimeoutMs = 5_000;
@@ -60,80 +54,54 @@ export class NotificationLink {
   }
 }
 
-/** Erases all that the dispatcher of an earlier cluster holds. Throws `TransportError`. */
-export async function eraseDispatcher(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-): Promise<void> {
-  const { ok } = await askDispatcher(dispatchers, cluster, dispatcherPaths.erase, null, callTimeoutMs);
-  if (!ok) throw new TransportError(`the dispatcher of ${cluster.name} is still in use`);
-}
+/** The Worker's calls to the dispatcher of a cluster. They throw `TransportError`, unless they can return null. */
+export class DispatcherClient {
+  readonly #dispatchers: DurableObjectNamespace;
+  readonly #cluster: string;
+  readonly #region: string;
 
-/**
- * A lower bound on how far the dispatcher's clock is ahead of `now`, ms. The true value is larger by the time that the answer
- * took. Throws `TransportError`.
- */
-export async function clockAheadMs(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  now: () => number,
-): Promise<number> {
-  const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.clock, null, clockTimeoutMs);
-  if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} does not tell its time`);
-  return (await answer.json<number>()) - now();
-}
-
-/** The delays of a cluster's subscriptions. Wakes no node. Null if the dispatcher can't be reached. */
-export async function delaysIn(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  timeoutMs: number,
-): Promise<SubscriptionDelays | null> {
-  return savedValue<SubscriptionDelays>(dispatchers, cluster, dispatcherPaths.delays, timeoutMs);
-}
-
-/** How many subscriptions each tenant has. Wakes no node. Null if the dispatcher can't be reached. */
-export async function ownersIn(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  timeoutMs: number,
-): Promise<ReadonlyMap<string, number> | null> {
-  const owners = await savedValue<[string, number][]>(
-    dispatchers,
-    cluster,
-    dispatcherPaths.owners,
-    timeoutMs,
-  );
-  return owners && new Map(owners);
-}
-
-async function savedValue<T>(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  path: string,
-  timeoutMs: number,
-): Promise<T | null> {
-  try {
-    const answer = await askDispatcher(dispatchers, cluster, path, null, timeoutMs);
-    return answer.ok ? await answer.json<T>() : null;
-  } catch (error) {
-    if (error instanceof TransportError) return null;
-    throw error;
+  /** The dispatcher is placed in `region` when it is first reached. */
+  constructor(dispatchers: DurableObjectNamespace, cluster: string, region = "") {
+    this.#dispatchers = dispatchers;
+    this.#cluster = cluster;
+    this.#region = region;
   }
-}
 
-/** Sends a body as JSON, and returns the answer, whatever its status. Throws `TransportError`. */
-export async function askDispatcher(
-  dispatchers: DurableObjectNamespace,
-  cluster: DeliveredCluster,
-  path: string,
-  body: unknown,
-  timeoutMs: number,
-): Promise<Response> {
-  // The runtime must not repeat an operation: see decision 22.
-  const retry = path === dispatcherPaths.operation ? { maxRetries: 0 } : {};
-  const stub = stubOf(dispatchers, cluster.name, cluster.regions[0], retry);
-  return post(stub, cluster.name, path, body, timeoutMs);
+  /** Sends a body as JSON, and returns the answer, whatever its status. */
+  async ask(path: keyof typeof dispatcherPaths, body: unknown, timeoutMs: number): Promise<Response> {
+    // The runtime must not repeat an operation: see decision 22.
+    const retry = path === "operation" ? { maxRetries: 0 } : {};
+    const stub = stubOf(this.#dispatchers, this.#cluster, this.#region, retry);
+    return post(stub, this.#cluster, dispatcherPaths[path], body, timeoutMs);
+  }
+
+  async read<T>(path: "clock" | "delays" | "owners" | "keys", timeoutMs: number): Promise<T> {
+    const answer = await this.ask(path, null, timeoutMs);
+    if (!answer.ok) throw new TransportError(`the dispatcher of ${this.#cluster} gives no ${path}`);
+    return answer.json<T>();
+  }
+
+  /** Erases all that the dispatcher of an earlier cluster holds. */
+  async erase(): Promise<void> {
+    const { ok } = await this.ask("erase", null, callTimeoutMs);
+    if (!ok) throw new TransportError(`the dispatcher of ${this.#cluster} is still in use`);
+  }
+
+  /** A lower bound on how far the dispatcher's clock is ahead of `now`, ms. The true value is larger by the time that the answer took. */
+  async clockAheadMs(now: () => number): Promise<number> {
+    return (await this.read<number>("clock", clockTimeoutMs)) - now();
+  }
+
+  /** The delays of the subscriptions. Wakes no node. */
+  delays(timeoutMs: number): Promise<SubscriptionDelays | null> {
+    return this.read<SubscriptionDelays>("delays", timeoutMs).catch(nullIfUnreachable);
+  }
+
+  /** How many subscriptions each tenant has. Wakes no node. */
+  async owners(timeoutMs: number): Promise<ReadonlyMap<string, number> | null> {
+    const owners = await this.read<[string, number][]>("owners", timeoutMs).catch(nullIfUnreachable);
+    return owners && new Map(owners);
+  }
 }
 
 function post(stub: DurableObjectStub, name: string, path: string, body: unknown, timeoutMs: number) {

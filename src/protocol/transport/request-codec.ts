@@ -40,7 +40,6 @@ export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
   readonly arrivedAt: number;
 }
 
-/** A reply as the body of an answer. */
 export function encodeReply({ answer, members, arrivedAt, shards }: DatedReply): Uint8Array {
   const fields = [narrowed(answer), members, arrivedAt];
   return pack(shards === undefined ? fields : [...fields, shards]);

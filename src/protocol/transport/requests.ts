@@ -78,7 +78,7 @@ export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly command: C;
   /** Set if the caller may send this append twice. The copies have the same id, and get the same answer: see `RecentRequests`. */
   readonly id?: string;
-  /** Only the instance of the leader that has this window may carry the command out. */
+  /** Only the instance of the leader that has this window may execute the command. */
   readonly window?: string;
   /** The member nearest to the client; absent if that is not known. */
   readonly near?: NodeId;
@@ -263,7 +263,7 @@ export interface UsageQuery {
 }
 
 /** What any answer can carry. It stays with the answer when a follower passes that on. */
-interface Mapped {
+interface AnswerHeader {
   /** The committed splits that the node knew when it answered. Absent: none. */
   readonly splitPoints?: readonly SplitPoint[];
   /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
@@ -280,7 +280,7 @@ export interface ProvisionalAnswer {
   readonly durable: LeaderDurable;
 }
 
-export type Answer = Mapped &
+export type Answer = AnswerHeader &
   (
     | OutcomeAnswer
     | OutcomesAnswer
@@ -414,7 +414,7 @@ export interface Page {
   readonly state: LogState;
   /** Timestamp of the log's last entry, ms since the epoch. */
   readonly timestamp: number;
-  /** The node has so many followers of this log that new ones should use the cache. */
+  /** The node has so many live readers of this log that new ones should use the cache. */
   readonly isCrowded?: true;
 }
 

@@ -111,13 +111,8 @@ export class Clock {
 export const ELECTION_TIMEOUT_MS = "2000";
 
 /** Whether nodes are far from each other. On a local cluster they are not, unless it simulates regions. */
-export const isDistant = ({
-  LOCAL,
-  DISTANT,
-}: {
-  readonly LOCAL?: string;
-  readonly DISTANT?: string;
-}): boolean => LOCAL !== "on" || DISTANT === "on";
+export const isDistant = (env: { readonly LOCAL?: string; readonly DISTANT?: string }): boolean =>
+  env.LOCAL !== "on" || env.DISTANT === "on";
 
 /** Tells a caller that its call is slow. */
 export interface SlowCall {
@@ -126,7 +121,7 @@ export interface SlowCall {
   readonly notify: () => number;
 }
 
-/** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are dear. */
+/** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are expensive. */
 export function noticing({ afterMs, notify }: SlowCall, after: After = byTimer): After {
   return (ms, run) => {
     const arm = (nextMs: number, leftMs: number): (() => void) =>

@@ -7,7 +7,7 @@ interface TransportErrorOptions extends ErrorOptions {
   readonly linkBroke?: boolean;
 }
 
-/** The node could not be reached, or its answer did not arrive. The request may have been carried out. */
+/** The node could not be reached, or its answer did not arrive. The request may have been executed. */
 export class TransportError extends Error {
   /** Why the node did not accept the request: then nothing has happened. */
   readonly refusal: FailureReason | null;
@@ -26,6 +26,12 @@ export class TransportError extends Error {
     this.linkBroke = linkBroke;
     this.limit = accountLimitIn(options.cause);
   }
+}
+
+/** For `catch`: throws every error but a `TransportError` again. */
+export function nullIfUnreachable(error: unknown): null {
+  if (error instanceof TransportError) return null;
+  throw error;
 }
 
 /** What the platform says about an error of a stub. */

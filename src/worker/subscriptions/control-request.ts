@@ -17,11 +17,10 @@ import {
 import { Refusal } from "../../protocol/subscriptions/refusal.ts";
 import type { Subscription } from "../../protocol/subscriptions/state.ts";
 import { claimsOf, payerOf } from "../../protocol/subscriptions/tokens.ts";
-import { askDispatcher, clockAheadMs, dispatcherPaths } from "../../protocol/transport/dispatcher.ts";
 import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import type { Api } from "../../routing/context.ts";
-import { dispatchersOf } from "../../routing/jurisdiction.ts";
+import { dispatcherOf } from "../../routing/jurisdiction.ts";
 import { backingOf, Store } from "../../routing/subscription-store.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
 import { credentialInHeader } from "../auth/credential.ts";
@@ -52,15 +51,15 @@ export async function operate(
   payer = c.get("tenant") ?? "",
 ): Promise<Response> {
   const { call, shard: cluster } = await contextOf(c, api, TIMEOUT_MS);
-  const dispatchers = dispatchersOf(c.env);
+  const dispatcher = dispatcherOf(c.env, cluster);
   const aheadMs = isChange(operation)
-    ? await readFromDispatcher("clock", clockAheadMs(dispatchers, cluster, api.world.now))
+    ? await readFromDispatcher("clock", dispatcher.clockAheadMs(api.world.now))
     : null;
   const paid: PaidOperation = { ...operation, payer };
   const dated =
     aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
   try {
-    return await askDispatcher(dispatchers, cluster, dispatcherPaths.operation, dated, operationTimeoutMs);
+    return await dispatcher.ask("operation", dated, operationTimeoutMs);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
     if (cause.refusal === "account-limit") throw limitReached(cause.limit);
@@ -219,10 +218,7 @@ export class KnownKeys {
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
     const { shard: cluster } = await contextOf(c, this.#api, TIMEOUT_MS);
-    const dispatchers = dispatchersOf(c.env);
-    const answer = await askDispatcher(dispatchers, cluster, dispatcherPaths.keys, null, TIMEOUT_MS);
-    if (!answer.ok) throw new TransportError(`the dispatcher of ${cluster.name} gives no keys`);
-    const keys = await answer.json<CallerKeys>();
+    const keys = await dispatcherOf(c.env, cluster).read<CallerKeys>("keys", TIMEOUT_MS);
     this.#known.set(cluster.name, { keys, at: now });
     return keys;
   }

@@ -4,12 +4,11 @@ import { shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
-import { delaysIn } from "../../../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
-import { dispatchersOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
+import { dispatcherOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard } from "./cluster-status.ts";
@@ -33,7 +32,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const { api, call, shard } = ctx;
   const [reports, delays] = await Promise.all([
     id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id),
-    delaysIn(dispatchersOf(call.env), shard, Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
+    dispatcherOf(call.env, shard).delays(Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
   ]);
   const [shown] = reports;
   const { statuses, leader } = shown.seen;

@@ -6,7 +6,6 @@ import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
 import type { TenantMeasures } from "../../../protocol/transport/status.ts";
 import {
@@ -19,7 +18,7 @@ import {
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
-import { dispatchersOf } from "../../../routing/jurisdiction.ts";
+import { dispatcherOf } from "../../../routing/jurisdiction.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
@@ -189,7 +188,7 @@ async function seenBy({ api, call, shard }: RequestContext, asksMembers: boolean
   const deadline = api.world.now() + seenMs;
   const [reports, owners] = await Promise.all([
     asksMembers ? statusOfCluster({ api, call: { ...call, deadline }, shard }) : [],
-    ownersIn(dispatchersOf(call.env), shard, seenMs),
+    dispatcherOf(call.env, shard).owners(seenMs),
   ]);
   const statuses = reports.flatMap(({ seen }) => seen.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };

@@ -3,10 +3,9 @@ import { shardIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { delaysIn, ownersIn } from "../../../protocol/transport/dispatcher.ts";
 import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
 import { ask, askShard, notOlderThan, type RequestContext } from "../../../routing/context.ts";
-import { dispatchersOf } from "../../../routing/jurisdiction.ts";
+import { dispatcherOf } from "../../../routing/jurisdiction.ts";
 import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
@@ -71,7 +70,7 @@ export const metrics = route({
     const later = await context(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [delays, consumption, held] = await Promise.all([
-      delaysIn(dispatchersOf(c.env), cluster, othersMs),
+      dispatcherOf(c.env, cluster).delays(othersMs),
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
       heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
@@ -224,7 +223,7 @@ async function heldBy(
   if (prefixes.length === 0) return [];
   const [holdings, owners] = await Promise.all([
     holdingsOf(ctx, [...new Set(prefixes)], here),
-    ownersIn(dispatchersOf(ctx.call.env), ctx.shard, timeoutMs),
+    dispatcherOf(ctx.call.env, ctx.shard).owners(timeoutMs),
   ]);
   return holdings.map((held) => withSubscriptions(held, owners));
 }
