@@ -14,7 +14,7 @@ import {
   looked,
 } from "../protocol/subscriptions/wake-transitions.ts";
 import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
-import type { Backing } from "../routing/subscription-store.ts";
+import type { Backend } from "../routing/subscription-store.ts";
 import type { Keyring } from "./keyring.ts";
 import { type ChangedLogs, type KnownSubscription, unionOf } from "./known.ts";
 import type { Registry, RegistryParts } from "./registry.ts";
@@ -41,7 +41,7 @@ const callsPerTenantMax = 3;
 
 /** What deliveries and operations work with. Each of the two has its own quotas, and charges its lookups to them. */
 export interface WorkParts {
-  readonly backing: Backing;
+  readonly backend: Backend;
   readonly streams: StreamLookup;
   readonly keys: Keyring;
   readonly limiter: RateLimiter;
@@ -182,8 +182,8 @@ export class Deliveries {
   }
 
   async #send(subscription: Subscription): Promise<DeliveryResult> {
-    const { backing, keys } = this.#parts;
-    if (subscription.configuration.type === "pull-wake") return appendWakeEvent(backing, subscription);
+    const { backend, keys } = this.#parts;
+    if (subscription.configuration.type === "pull-wake") return appendWakeEvent(backend, subscription);
     const now = this.#parts.around.now();
     const token = await mintToken(subscription, keys.secret());
     return callWebhook(subscription, token, await keys.signing(), now);
@@ -217,7 +217,7 @@ function boundsOf({ host, tenant, stored }: KnownSubscription): readonly Bound[]
  * is a producer and each generation is an epoch, so an older generation is refused after a newer one. The append fails while the
  * stream does not exist, is closed, or would exceed a limit of its tenant.
  */
-async function appendWakeEvent(backing: Backing, subscription: Subscription): Promise<DeliveryResult> {
+async function appendWakeEvent(backend: Backend, subscription: Subscription): Promise<DeliveryResult> {
   const { id, prefix: tenant, limits, incarnation, generation, wake, configuration } = subscription;
   if (wake === null || configuration.wakeStream === null) throw new Error("there is no wake to report");
   const event: z.infer<typeof wakeEventOutput> = {
@@ -232,7 +232,7 @@ async function appendWakeEvent(backing: Backing, subscription: Subscription): Pr
   const producer = { id: `wake:${incarnation}`, epoch: generation, seq: 0 };
   const parts = { producer, contentType: "application/json" };
   const command = appendCommand(configuration.wakeStream, { count: 1, records }, parts);
-  const outcome = await backing.command(command, { tenant, ...(limits && { limits }) }).catch(refusalOfLimit);
+  const outcome = await backend.command(command, { tenant, ...(limits && { limits }) }).catch(refusalOfLimit);
   if (outcome.kind === "appended") return "taken";
   const { reason } = outcome.refusal;
   if (reason === "stale-producer-epoch" || reason === "batch-trimmed") return "taken";

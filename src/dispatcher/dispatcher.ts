@@ -5,7 +5,7 @@ import type { Env } from "../protocol/platform/env.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { tenantQuotaOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
-import { backingOf } from "../routing/subscription-store.ts";
+import { backendOf } from "../routing/subscription-store.ts";
 import type { StorageKey } from "./registry.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
@@ -89,7 +89,7 @@ export class TimberlineDispatcher extends DurableObject<Env> {
     const save = (name: StorageKey, text: string): void => kv.put(name, text);
     const saved = (name: StorageKey): string | null => kv.get<string>(name) ?? null;
     const around = { now, random, arm, save, saved };
-    this.#subscriptions = new Subscriptions(backingOf(api, begin), around, tenantQuotaOf(this.env));
+    this.#subscriptions = new Subscriptions(backendOf(api, begin), around, tenantQuotaOf(this.env));
     return this.#subscriptions;
   }
 

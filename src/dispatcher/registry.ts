@@ -3,7 +3,7 @@ import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "../protocol/subscr
 import type { Subscription } from "../protocol/subscriptions/state.ts";
 import { afterQueue, expired, isStopped } from "../protocol/subscriptions/wake-transitions.ts";
 import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
-import type { Carried } from "../protocol/transport/requests.ts";
+import type { RequestHeader } from "../protocol/transport/requests.ts";
 import type { SubscriptionDelays } from "../protocol/transport/status.ts";
 import type { Store, Stored } from "../routing/subscription-store.ts";
 import { type Checked, KnownSubscription } from "./known.ts";
@@ -148,9 +148,9 @@ export class Registry {
     return after === before || (await this.#write(known, after, version)) ? after : "conflict";
   }
 
-  /** Creates a subscription. False if there is one with this id already. `carried` names the tenant whose limits apply. */
-  async add(subscription: Subscription, carried?: Carried): Promise<boolean> {
-    const version = await this.#put(subscription, 0, carried);
+  /** Creates a subscription. False if there is one with this id already. `header` names the tenant whose limits apply. */
+  async add(subscription: Subscription, header?: RequestHeader): Promise<boolean> {
+    const version = await this.#put(subscription, 0, header);
     if (version === null) {
       await this.#reload(subscription.id);
       return false;
@@ -208,9 +208,9 @@ export class Registry {
     return written !== null;
   }
 
-  #put(subscription: Subscription, version: number, carried?: Carried): Promise<number | null> {
+  #put(subscription: Subscription, version: number, header?: RequestHeader): Promise<number | null> {
     this.#unwritten.add(subscription);
-    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version, carried));
+    const written = this.#guarded(() => this.#store.put(subscription.id, subscription, version, header));
     return written.finally(() => this.#unwritten.delete(subscription));
   }
 

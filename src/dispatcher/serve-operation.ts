@@ -118,16 +118,16 @@ export class Operations {
       ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
       ...{ lacksRoom, generation: 0, wake: null, retry: null },
     };
-    const carried = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
-    if (!(await this.#registry.add(subscription, carried))) return null;
+    const header = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
+    if (!(await this.#registry.add(subscription, header))) return null;
     this.#lookSoon(id);
     return subscription;
   }
 
   /** Makes all shards report their changes. That comes before the write, so no crash can leave a subscription that misses a shard. */
   #markShards(tenant: string): Promise<void> {
-    const { backing, limiter } = this.#parts;
-    const { length } = backing.shards;
+    const { backend, limiter } = this.#parts;
+    const { length } = backend.shards;
     if (length > 1) limiter.charge(tenant, (length - 1) * costMs.request);
     return this.#store.markShards();
   }
@@ -135,7 +135,7 @@ export class Operations {
   async #quotasOf({ prefix, limits, isOnBehalf }: Creation): Promise<readonly Quota[]> {
     if (isOnBehalf) return [];
     const stored =
-      prefix === "" ? [] : (await this.#parts.backing.query({ kind: "quotas", tenant: prefix })).quotas;
+      prefix === "" ? [] : (await this.#parts.backend.query({ kind: "quotas", tenant: prefix })).quotas;
     return limits === undefined ? stored : [...stored, { prefix, ...limits }];
   }
 

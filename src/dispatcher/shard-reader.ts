@@ -2,7 +2,7 @@ import { shardsMax } from "../core/log/slot.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Query } from "../protocol/transport/requests.ts";
-import type { Backing } from "../routing/subscription-store.ts";
+import type { Backend } from "../routing/subscription-store.ts";
 
 /** Why a shard is skipped, and whether a query has skipped it since the last probe began. */
 interface Silence {
@@ -15,18 +15,18 @@ interface Silence {
  * the alarm with all subscriptions. So after one such query the shard is skipped, until it answers a probe.
  */
 export class ShardReader {
-  readonly #backing: Backing;
+  readonly #backend: Backend;
   readonly #silences = new Map<number, Silence>();
   /** The shards that have answered. The first shard has answered when the subscriptions were read. */
   readonly #heard = new Set([0]);
 
-  constructor(backing: Backing) {
-    this.#backing = backing;
+  constructor(backend: Backend) {
+    this.#backend = backend;
   }
 
-  /** See `Backing.shards`. */
+  /** See `Backend.shards`. */
   get shards(): readonly number[] {
-    return this.#backing.shards;
+    return this.#backend.shards;
   }
 
   /** How many shards a look must be ready for. A shard that has not answered yet may name many more. */
@@ -43,7 +43,7 @@ export class ShardReader {
       return silence.problem;
     }
     try {
-      const result = await this.#backing.query(query, shard);
+      const result = await this.#backend.query(query, shard);
       this.#heard.add(shard);
       return result;
     } catch (error) {
@@ -59,7 +59,7 @@ export class ShardReader {
     this.#silences.set(shard, silence);
     for (let hasAnswered = false; silence.isNeeded && !hasAnswered; ) {
       silence.isNeeded = false;
-      hasAnswered = await this.#backing.query({ kind: "ends", names: [] }, shard).then(Boolean, () => false);
+      hasAnswered = await this.#backend.query({ kind: "ends", names: [] }, shard).then(Boolean, () => false);
     }
     this.#silences.delete(shard);
   }

@@ -11,7 +11,7 @@ import {
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../protocol/transport/time.ts";
-import { type Backing, Store } from "../routing/subscription-store.ts";
+import { type Backend, Store } from "../routing/subscription-store.ts";
 import { Deliveries, type WorkParts } from "./deliveries.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
@@ -75,20 +75,20 @@ export class Subscriptions {
   #runs = 0;
 
   /** `quota`: see `RateLimiterParts`. */
-  constructor(backing: Backing, around: RegistryParts, quota: number) {
+  constructor(backend: Backend, around: RegistryParts, quota: number) {
     const parts = { quota, now: () => around.now(), after: byTimer, seesAll: () => false };
     this.#limiter = new RateLimiter(parts);
     this.#operationLimiter = new RateLimiter(parts);
-    this.#reader = new ShardReader(backing);
+    this.#reader = new ShardReader(backend);
     this.#around = around;
     this.#keys = new Keyring(around);
     this.#checked = new Checked(around);
-    const store = new Store(backing);
+    const store = new Store(backend);
     this.#registry = new Registry(store, around, this.#limiter, this.#checked);
     this.#changes = new Changes(this.#registry, around);
     const partsOf = (limiter: RateLimiter): WorkParts => {
       const streams = new StreamLookup(this.#reader, limiter, this.#registry);
-      return { backing, streams, keys: this.#keys, limiter, around };
+      return { backend, streams, keys: this.#keys, limiter, around };
     };
     this.#operations = new Operations(this.#registry, store, partsOf(this.#operationLimiter));
     this.#deliveries = new Deliveries(this.#registry, partsOf(this.#limiter));

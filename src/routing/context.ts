@@ -156,7 +156,7 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
 }
 
 /** Sends a command to the leader of its log. Throws the problems of `Router.command`, and those of refusals. */
-export async function carryOut<C extends Command>(
+export async function execute<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,
   explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
@@ -179,7 +179,7 @@ export async function renew(
   touch: boolean,
 ): Promise<void> {
   if (ttlSeconds === null && expiresAt === null) return;
-  await carryOut(ctx, { kind: "renew", name, touch });
+  await execute(ctx, { kind: "renew", name, touch });
 }
 
 /** Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the log alive. */

@@ -9,7 +9,7 @@ import {
   prepareNode,
   startNode,
 } from "../protocol/transport/calls.ts";
-import { noticing } from "../protocol/transport/time.ts";
+import { reportingSlow } from "../protocol/transport/time.ts";
 import { type Api, createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
 import type { Call, Nodes, World } from "./world.ts";
@@ -22,7 +22,7 @@ export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
     ask: (address, request, { mayForward, slow, ...options }) =>
-      askNode(linkTo(namespace, address, slow && noticing(slow)), request, {
+      askNode(linkTo(namespace, address, slow && reportingSlow(slow)), request, {
         ...options,
         forwarded: !mayForward,
       }),
@@ -38,7 +38,7 @@ export function objectNodes(env: NodesEnv): Nodes {
     start: (address) => startNode(namespace, address),
     bootstrapRecord: (address, update) => askBootstrapRecord(namespace, address, update),
     socket: (address, opening, timeoutMs, slow) =>
-      openSocket(namespace, address, opening, timeoutMs, noticing(slow)),
+      openSocket(namespace, address, opening, timeoutMs, reportingSlow(slow)),
     abort: (address, erase) => abortNode(namespace, address, erase),
   };
 }

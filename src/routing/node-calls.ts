@@ -61,7 +61,7 @@ export class NodeCalls {
     try {
       const { answer, members, shards } = await call.nodes.ask(
         node,
-        { ...request, ...call.carried, ...(suspects.length > 0 && { suspects }) },
+        { ...request, ...call.header, ...(suspects.length > 0 && { suspects }) },
         options,
       );
       silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
@@ -86,7 +86,7 @@ export class NodeCalls {
 
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
   probe(node: NodeAddress): Promise<boolean> {
-    const withoutTenant = new NodeCalls(this.state, { ...this.call, carried: {} }, this.shard);
+    const withoutTenant = new NodeCalls(this.state, { ...this.call, header: {} }, this.shard);
     return withoutTenant.ask({ node, mayForward: false }, { kind: "leader" }, probeMs).then(
       ({ kind }) => kind === "leader",
       () => false,

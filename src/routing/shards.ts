@@ -17,12 +17,12 @@ import type { Call } from "./world.ts";
 export type LogQuery = Extract<Query, { readonly name: string }>;
 
 /** The answer of the log's own shard, with that shard and the node that gave it. */
-export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>>, Holder {
+export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<Q>, Moved>>, LogLocation {
   readonly node: NodeId;
 }
 
 /** Where the logs of a name are, as far as this isolate knows. */
-export interface Holder {
+export interface LogLocation {
   readonly shard: Shard;
   /** The slot that an alias has named. Null: the name's own slot counts. */
   readonly alias: number | null;
@@ -30,7 +30,7 @@ export interface Holder {
 
 interface Routed<A> {
   readonly answer: A;
-  readonly holder: Holder;
+  readonly location: LogLocation;
 }
 
 /** The stored bytes of a page. Its request may keep them while it waits for another call. */
@@ -84,12 +84,12 @@ export class Shards {
     build: () => QueryRequest<Q>,
   ): Promise<Found<Q>> {
     const send = (at: Call, shard: Shard) => this.#router.query(at, shard, build);
-    const { answer, holder } = await this.#toShard<QueryAnswer>(call, cluster, name, send);
+    const { answer, location } = await this.#toShard<QueryAnswer>(call, cluster, name, send);
     const { kind }: QueryResult = answer.result;
     if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
     call.workingSet?.add(recordBytesIn(answer.result));
-    return Object.assign(answer, holder) as Found<Q>;
+    return Object.assign(answer, location) as Found<Q>;
   }
 
   /**
@@ -105,18 +105,18 @@ export class Shards {
   ): Promise<Routed<A>> {
     let call = first;
     for (let hops = 0; hops < hopsMax; hops += 1) {
-      const holder = this.holder(cluster, name);
-      const { shard, alias } = holder;
+      const location = this.locate(cluster, name);
+      const { shard, alias } = location;
       try {
-        const at = alias === null ? call : { ...call, carried: { ...call.carried, slot: alias } };
+        const at = alias === null ? call : { ...call, header: { ...call.header, slot: alias } };
         const answer = await send(at, shard);
         const slot = aliasIn(answer);
-        if (slot === null) return { answer, holder };
+        if (slot === null) return { answer, location };
         this.learn(cluster, name, slot);
       } catch (error) {
         // The shard that refused has named its splits. A new isolate also learns so how many shards there are.
         if (isProblem(error, "moved")) continue;
-        if (this.holder(cluster, name).shard.name === shard.name) throw error;
+        if (this.locate(cluster, name).shard.name === shard.name) throw error;
         // The bootstrap record of a lost first shard has told how many shards there are.
         if (isShardLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
@@ -127,8 +127,8 @@ export class Shards {
     throw new Error(`no shard has answered for ${name} after ${hopsMax} calls`);
   }
 
-  /** The holder of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
-  holder(cluster: Shard, name: string): Holder {
+  /** The location of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
+  locate(cluster: Shard, name: string): LogLocation {
     const shards = this.#membership.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
     const alias = this.#aliases.size === 0 ? null : (this.#aliases.get(keyOf(cluster, name)) ?? null);
@@ -158,12 +158,12 @@ export class Shards {
     source: string,
   ): Promise<OutcomeOf<C>> {
     for (let known: readonly Shard[] | null = null, slot = 0; ; ) {
-      const { answer: outcome, holder } = await this.#send(call, cluster, command);
+      const { answer: outcome, location } = await this.#send(call, cluster, command);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#membership.hasSeveral(cluster))
         return outcome;
       // If the shards are still the same after an attempt, no split has come between the name and its source.
       if (known === this.#membership.shards(cluster))
-        return holder.shard.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
+        return location.shard.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
       known = this.#membership.shards(cluster);
       const query = { kind: "describe", name: source } as const;
       const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
@@ -188,7 +188,7 @@ export class Shards {
       const foreseen = await this.#dryRun(call, cluster, fork, slot);
       if (foreseen !== null) return foreseen;
       // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
-      await this.#router.command({ ...call, carried: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
+      await this.#router.command({ ...call, header: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
       const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
       return refusal?.reason === "moved" || refusal?.reason === "name-taken" ? null : refusal;
@@ -202,7 +202,7 @@ export class Shards {
   async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore that fails is run again, and then needs its alias.
     if (fork.kind !== "create") return null;
-    const there = { ...call, carried: { ...call.carried, slot } };
+    const there = { ...call, header: { ...call.header, slot } };
     const outcome = await this.#router.command(there, this.#shardAt(cluster, slot), {
       ...fork,
       isDryRun: true,

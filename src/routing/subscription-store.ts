@@ -11,7 +11,7 @@ import {
   type Subscription,
 } from "../protocol/subscriptions/state.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
-import type { Carried, Query } from "../protocol/transport/requests.ts";
+import type { Query, RequestHeader } from "../protocol/transport/requests.ts";
 import { outcomeUnknown } from "./attempts.ts";
 import { type Api, firstShardFor, inEach, newest, type RequestContext, requestOf } from "./context.ts";
 import type { Shard } from "./shard.ts";
@@ -31,12 +31,12 @@ const againMax = 3;
 
 /** The subscriptions of one cluster, as replicated metadata entries in its first shard. */
 export class Store {
-  readonly #backing: Backing;
+  readonly #backend: Backend;
   /** Whether an answer of the first shard has shown the log. That answer has also named the shards that may lack it. */
   #hasLog = false;
 
-  constructor(backing: Backing) {
-    this.#backing = backing;
+  constructor(backend: Backend) {
+    this.#backend = backend;
   }
 
   /**
@@ -46,9 +46,9 @@ export class Store {
    */
   async markShards(): Promise<void> {
     const create = (shard: number) =>
-      this.#backing.command(createCommand(SUBSCRIPTIONS_LOG), undefined, shard);
+      this.#backend.command(createCommand(SUBSCRIPTIONS_LOG), undefined, shard);
     await inEach(
-      () => this.#backing.shards,
+      () => this.#backend.shards,
       async (shard) => (shard === 0 && this.#hasLog ? null : create(shard)),
     );
     this.#hasLog = true;
@@ -72,31 +72,31 @@ export class Store {
   /**
    * Stores a subscription, or removes it with null, if its version is the expected one (0: there is none). Returns its new
    * version, 0 if it is removed; null if another writer was faster. If the answer is lost, the stored value shows whether the
-   * write happened. Throws the problem `outcome-unknown` if it can't tell. `carried` is as for `Backing.command`.
+   * write happened. Throws the problem `outcome-unknown` if it can't tell. `header` is as for `Backend.command`.
    */
   async put(
     id: string,
     subscription: Subscription | null,
     expectedVersion: number,
-    carried?: Carried,
+    header?: RequestHeader,
   ): Promise<number | null> {
     const value = subscription && encodeSubscription(subscription);
     const key = keyOf(id);
     const command = { kind: "metadata", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
-    const outcome = await this.#write(command, carried);
-    return outcome === "unknown" ? this.#putAgain(command, carried) : versionIn(outcome);
+    const outcome = await this.#write(command, header);
+    return outcome === "unknown" ? this.#putAgain(command, header) : versionIn(outcome);
   }
 
   /**
    * A write whose answer was lost may still succeed later. So the same value is written again, and it does not matter
    * which of the two writes succeeds.
    */
-  async #putAgain(command: MetadataCommand, carried?: Carried): Promise<number | null> {
+  async #putAgain(command: MetadataCommand, header?: RequestHeader): Promise<number | null> {
     try {
       for (let attempt = 0; attempt < againMax; attempt += 1) {
         const there = await this.#found(command);
         if (there !== null) return there;
-        const outcome = await this.#write(command, carried);
+        const outcome = await this.#write(command, header);
         if (outcome !== "unknown") return versionIn(outcome) ?? (await this.#found(command));
       }
     } catch (error) {
@@ -107,12 +107,15 @@ export class Store {
   }
 
   /** Sends a write. The log is created if it is missing. */
-  async #write(command: MetadataCommand, carried?: Carried): Promise<OutcomeOf<MetadataCommand> | "unknown"> {
-    const send = () => this.#backing.command(command, carried);
+  async #write(
+    command: MetadataCommand,
+    header?: RequestHeader,
+  ): Promise<OutcomeOf<MetadataCommand> | "unknown"> {
+    const send = () => this.#backend.command(command, header);
     try {
       const outcome = await send();
       const reason = outcome.kind === "refused" ? outcome.refusal.reason : null;
-      if (reason === "log-not-found") await this.#backing.command(createCommand(SUBSCRIPTIONS_LOG));
+      if (reason === "log-not-found") await this.#backend.command(createCommand(SUBSCRIPTIONS_LOG));
       // `overtaken`: the log is new, or the metadata entry has just changed. The expected version decides.
       else if (reason !== "overtaken") return outcome;
       return await send();
@@ -136,7 +139,7 @@ export class Store {
 
   async #page(prefix: string, after: string | null, limit: number): Promise<readonly MetadataEntry[]> {
     const query = { kind: "metadata-list", name: SUBSCRIPTIONS_LOG, prefix, after, limit } as const;
-    const result = await this.#backing.query(query);
+    const result = await this.#backend.query(query);
     this.#hasLog = result.kind === "metadata-list";
     return result.kind === "metadata-list" ? result.entries : [];
   }
@@ -160,20 +163,20 @@ function isEqual(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /** One cluster, for its subscriptions. The number of a shard is its first slot, which no split changes. */
-export interface Backing {
+export interface Backend {
   /** The shards that are known so far, in order. Each answer may name more. It may be read once a query was answered. */
   readonly shards: readonly number[];
   /**
-   * Sends a command to the shard of its log; for a system log, to `shard`. `carried` names the tenant whose quota and limits apply
+   * Sends a command to the shard of its log; for a system log, to `shard`. `header` names the tenant whose quota and limits apply
    * to the command. Throws the problems of `Router`.
    */
-  command<C extends Command>(command: C, carried?: Carried, shard?: number): Promise<OutcomeOf<C>>;
+  command<C extends Command>(command: C, header?: RequestHeader, shard?: number): Promise<OutcomeOf<C>>;
   /** Asks one shard, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
   query<Q extends Query>(query: Q, shard?: number): Promise<ResultOf<Q>>;
 }
 
 /** The Worker's cluster. `begin` makes a new `Call` for each request. */
-export function backingOf(api: Api, begin: () => Call): Backing {
+export function backendOf(api: Api, begin: () => Call): Backend {
   let first: Shard | null = null;
   const known = (): readonly Shard[] => {
     const shards = first && api.membership.shards(first);
@@ -192,9 +195,9 @@ export function backingOf(api: Api, begin: () => Call): Backing {
     get shards() {
       return known().map((shard) => firstSlotOf(shard.name));
     },
-    async command<C extends Command>(command: C, carried?: Carried, slot = 0) {
+    async command<C extends Command>(command: C, header?: RequestHeader, slot = 0) {
       const { call, shard } = await context(slot);
-      return api.shards.command({ ...call, ...(carried && { carried }) }, shard, command);
+      return api.shards.command({ ...call, ...(header && { header }) }, shard, command);
     },
     async query<Q extends Query>(query: Q, slot = 0) {
       const { call, shard } = await context(slot);

@@ -3,7 +3,7 @@ import type { Index, NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
-import type { Carried, NodeAddress, Reply, Request } from "../protocol/transport/requests.ts";
+import type { NodeAddress, Reply, Request, RequestHeader } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { SlowCall } from "../protocol/transport/time.ts";
 import type { GeoLocation } from "./regions.ts";
@@ -32,7 +32,7 @@ export interface Call {
   /** The location of the client; null if not known. */
   readonly location: GeoLocation | null;
   /** What all of its requests to nodes carry. */
-  readonly carried?: Carried;
+  readonly header?: RequestHeader;
   /** The pages that it gets count here. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
   /** How long a request for the status waits for the last nodes: see `shardStatus`. Absent: until the deadline. */

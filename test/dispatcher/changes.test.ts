@@ -38,9 +38,9 @@ describe.each([
     await stage.operate(put);
     const late = await hanging(change, others);
     if (isEvicted) stage.evict();
-    const written = stage.backing.commands.length;
+    const written = stage.backend.commands.length;
     await expect(stage.operate(late)).rejects.toMatchObject({ kind: "overtaken" });
-    expect(stage.backing.commands).toHaveLength(written);
+    expect(stage.backend.commands).toHaveLength(written);
     expect((await stage.operate(change)).status).toBeLessThan(300);
   });
 });
@@ -76,7 +76,7 @@ describe("a change of a subscription", () => {
   it("that hangs on its way to the nodes ends before its retry does, and so deletes no newer subscription", async () => {
     await stage.operate(put);
     const arrival = Promise.withResolvers<void>();
-    stage.backing.mishaps.push(() => arrival.promise);
+    stage.backend.mishaps.push(() => arrival.promise);
     const first = stage.operate(remove);
     const later = stage.operate(remove).then(() => stage.operate(put));
     // Without a wait for the first, the later ones need no timer and would be done by then.

@@ -52,13 +52,13 @@ async function finish(reply: Awaited<ReturnType<typeof claim>>, acks: Readonly<R
 describe("an object that has lost its memory", () => {
   it("looks at no stream of a subscription that the notifications do not concern, instance after instance", async () => {
     await settled({ ...pull, streams: ["manual/a"] });
-    stage.backing.queries.length = 0;
+    stage.backend.queries.length = 0;
     for (let instance = 0; instance < 3; instance += 1) {
       stage.evict();
       await stage.append("other");
       await stage.pass(60_000);
     }
-    expect(stage.backing.queries.map(({ kind }) => kind)).toEqual([
+    expect(stage.backend.queries.map(({ kind }) => kind)).toEqual([
       "metadata-list",
       "metadata-list",
       "metadata-list",
@@ -109,7 +109,7 @@ describe("an object that has lost its memory", () => {
     await settled(pull);
     await stage.append("events/a");
     // The wake and its event are written; then the record of the delivery is lost, together with the object.
-    stage.backing.mishaps.push(
+    stage.backend.mishaps.push(
       async () => {},
       async () => {},
       "no-leader",
@@ -128,7 +128,7 @@ describe("an object that has lost its memory", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
     await stage.pass(600_000);
-    stage.backing.mishaps.push(async () => stage.evict());
+    stage.backend.mishaps.push(async () => stage.evict());
     await claim();
     expect((await wakeOf())?.lease).not.toBeNull();
     await stage.pass(61_000);
@@ -138,11 +138,11 @@ describe("an object that has lost its memory", () => {
 
 describe("an object that is lost in the middle of a change", () => {
   it("is followed by one that knows a subscription that was just created", async () => {
-    stage.backing.mishaps.push("no-leader");
+    stage.backend.mishaps.push("no-leader");
     await expect(stage.put("other", { ...pull, pattern: "others/*" })).rejects.toThrow();
     stage.alarmAt = null;
     // The first command creates the log of the subscriptions.
-    stage.backing.mishaps.push(
+    stage.backend.mishaps.push(
       async () => {},
       async () => {
         await stage.append("events/a");
@@ -161,7 +161,7 @@ describe("an object that is lost in the middle of a change", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
     await stage.pass(600_000);
-    stage.backing.mishaps.push(async () => {
+    stage.backend.mishaps.push(async () => {
       stage.alarmAt = stage.now;
       await stage.fireAlarm();
       stage.evict();
@@ -200,24 +200,24 @@ describe("a subscription that was saved as checked", () => {
       return stage.append("events/a");
     },
     "an append while its stream is being linked": () => {
-      stage.backing.mishaps.push(() => stage.append("manual/a"));
+      stage.backend.mishaps.push(() => stage.append("manual/a"));
       return link();
     },
     "an append during a link whose outcome is unknown": async () => {
-      stage.backing.mishaps.push(async () => {
+      stage.backend.mishaps.push(async () => {
         await stage.append("manual/a");
-        stage.backing.mishaps.push("lost-before", "lost-before", "lost-before");
+        stage.backend.mishaps.push("lost-before", "lost-before", "lost-before");
         throw new Problem("outcome-unknown", "lost");
       });
       await expect(link()).rejects.toMatchObject({ kind: "outcome-unknown" });
-      for (const command of stage.backing.commands.slice(-1)) await stage.backing.command(command);
+      for (const command of stage.backend.commands.slice(-1)) await stage.backend.command(command);
     },
   };
 
   /** The object dies instead of its call number `at` to the cluster. The result tells whether it has come that far. */
   function dieAtCall(at: number): () => boolean {
-    const { backing } = stage;
-    const [query, command] = [backing.query.bind(backing), backing.command.bind(backing)];
+    const { backend } = stage;
+    const [query, command] = [backend.query.bind(backend), backend.command.bind(backend)];
     let calls = 0;
     const count = (): void => {
       calls += 1;
@@ -227,16 +227,16 @@ describe("a subscription that was saved as checked", () => {
       stage.alarmAt = stage.now;
       throw new Error("the object is lost");
     };
-    backing.query = async (asked) => {
+    backend.query = async (asked) => {
       count();
       return query(asked);
     };
-    backing.command = async (asked) => {
+    backend.command = async (asked) => {
       count();
       return command(asked);
     };
     return () => {
-      Object.assign(backing, { query, command });
+      Object.assign(backend, { query, command });
       return calls >= at;
     };
   }
@@ -269,7 +269,7 @@ describe("a subscription that was saved as checked", () => {
     await settled(pull);
     await stage.appendSilently("events/a");
     stage.subscriptions.tell(null);
-    stage.backing.mishaps.push(async () => {
+    stage.backend.mishaps.push(async () => {
       await stage.fireAlarm();
       stage.evict();
       throw new Error("the object is lost");
@@ -310,7 +310,7 @@ describe("an append between", () => {
     await settled(pull);
     await stage.append("events/a");
     const claimed = await claim();
-    stage.backing.mishaps.push(() => stage.append("events/a"));
+    stage.backend.mishaps.push(() => stage.append("events/a"));
     expect(await finish(claimed, { "events/a": 1 })).toMatchObject({ body: { next_wake: false } });
     await stage.until(async () => expect(await stage.records(WAKE)).toMatchObject([{ generation: 2 }]));
   });
@@ -319,7 +319,7 @@ describe("an append between", () => {
     await settled(pull);
     await stage.append("events/a");
     const claimed = await claim();
-    stage.backing.mishaps.push(async () => {
+    stage.backend.mishaps.push(async () => {
       await stage.append("events/a");
       stage.evict();
     });
@@ -334,7 +334,7 @@ describe("an append between", () => {
     "the look and the first write of a subscription is not lost: %s",
     async (path) => {
       await stage.append("events/a");
-      stage.backing.mishaps.push(() => stage.append(path));
+      stage.backend.mishaps.push(() => stage.append(path));
       await stage.put("sub", pull);
       await stage.until(async () => expect(await stage.records(WAKE)).toMatchObject([{ stream: path }]));
     },
@@ -343,7 +343,7 @@ describe("an append between", () => {
   it("the look and the link of a stream is not lost", async () => {
     await settled(pull);
     await stage.append("manual/a");
-    stage.backing.mishaps.push(() => stage.append("manual/a"));
+    stage.backend.mishaps.push(() => stage.append("manual/a"));
     await stage.operate({ kind: "link", id: "sub", paths: ["manual/a"] });
     await stage.until(async () => expect(await stage.records(WAKE)).toMatchObject([{ stream: "manual/a" }]));
   });
@@ -353,7 +353,7 @@ describe("an append between", () => {
     await settled(hook());
     await stage.append("events/a");
     // The wake is written; the answer of the webhook comes next.
-    stage.backing.mishaps.push(
+    stage.backend.mishaps.push(
       async () => {},
       () => stage.append("events/a"),
     );
@@ -366,9 +366,9 @@ describe("a stream that is created again as a fork, at positions that it had bef
   /** The first record of its new incarnation has the position of the second one of the old incarnation. */
   async function remade(): Promise<void> {
     await stage.append("source");
-    await stage.backing.command({ kind: "delete", name: "events/a" });
+    await stage.backend.command({ kind: "delete", name: "events/a" });
     const fork = { sourceName: "source", anchor: 1, subOffset: 0, at: null };
-    await stage.backing.command(createCommand("events/a", { fork }));
+    await stage.backend.command(createCommand("events/a", { fork }));
     await stage.append("events/a");
   }
 
@@ -400,7 +400,7 @@ describe("a write whose answer is lost", () => {
     await stage.append("events/a");
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
-    stage.backing.mishaps.push("lost-after");
+    stage.backend.mishaps.push("lost-after");
     const claimed = await claim();
     expect(claimed.status).toBe(200);
     expect(await finish(claimed, { "events/a": 1 })).toMatchObject({ body: { ok: true } });
@@ -411,10 +411,10 @@ describe("a write whose answer is lost", () => {
     await stage.append("events/a");
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
-    stage.backing.mishaps.push("late");
+    stage.backend.mishaps.push("late");
     const claimed = await claim();
     expect(claimed.status).toBe(200);
-    stage.backing.mishaps.push("late");
+    stage.backend.mishaps.push("late");
     expect(await finish(claimed, { "events/a": 1 })).toMatchObject({ body: { ok: true } });
     expect(await stage.stored("sub")).toMatchObject({ wake: null, links: [{ acked: 1 }] });
   });
@@ -425,9 +425,9 @@ describe("a write whose answer is lost", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
     await stage.pass(600_000);
-    stage.backing.mishaps.push("lost-before", "lost-before", "lost-before", "lost-before");
+    stage.backend.mishaps.push("lost-before", "lost-before", "lost-before", "lost-before");
     await expect(claim()).rejects.toMatchObject({ kind: "outcome-unknown" });
-    for (const command of stage.backing.commands.slice(-1)) await stage.backing.command(command);
+    for (const command of stage.backend.commands.slice(-1)) await stage.backend.command(command);
     expect((await wakeOf())?.lease).not.toBeNull();
     await stage.pass(120_000);
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(2));
@@ -435,17 +435,17 @@ describe("a write whose answer is lost", () => {
 
   it("takes effect when no caller waits any more: the deleted subscription is created again", async () => {
     await settled(pull);
-    stage.backing.mishaps.push("lost-before", "lost-before", "lost-before", "lost-before");
+    stage.backend.mishaps.push("lost-before", "lost-before", "lost-before", "lost-before");
     const deletion = stage.operate({ kind: "delete", id: "sub" });
     await expect(deletion).rejects.toMatchObject({ kind: "outcome-unknown" });
-    for (const command of stage.backing.commands.slice(-1)) await stage.backing.command(command);
+    for (const command of stage.backend.commands.slice(-1)) await stage.backend.command(command);
     expect(await stage.put("sub", pull)).toMatchObject({ status: 201 });
     expect(await stage.stored("sub")).toMatchObject({ generation: 0 });
   });
 
   it("takes effect while there is no leader: the new subscription is delivered", async () => {
     await settled(pull);
-    stage.backing.mishaps.push("late", "no-leader");
+    stage.backend.mishaps.push("late", "no-leader");
     const other = { ...pull, pattern: "others/*" };
     await expect(stage.put("other", other)).rejects.toMatchObject({ kind: "outcome-unknown" });
     await stage.pass(120_000);
@@ -458,9 +458,9 @@ describe("a write whose answer is lost", () => {
     await stage.append("events/a");
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     await untilDelivered();
-    stage.backing.mishaps.push("lost-before");
+    stage.backend.mishaps.push("lost-before");
     const claimed = await claim();
-    stage.backing.mishaps.push("lost-before");
+    stage.backend.mishaps.push("lost-before");
     expect(await finish(claimed, { "events/a": 1 })).toMatchObject({ body: { ok: true } });
     expect(await stage.stored("sub")).toMatchObject({ wake: null, links: [{ acked: 1 }] });
   });
@@ -494,7 +494,7 @@ describe("two instances of the object at once", () => {
     await stage.appendSilently("events/new");
     stage.subscriptions.tell(["events/new"]);
     const link = { kind: "link", id: "sub", paths: ["x"], payer: "" } as const;
-    stage.backing.mishaps.push(async () => {
+    stage.backend.mishaps.push(async () => {
       await stage.successor().operate(link);
     });
     await stage.fireAlarm();
@@ -518,7 +518,7 @@ describe("without a leader", () => {
   it("the object tries again, and nothing is lost", async () => {
     await settled(hook());
     await stage.append("events/a");
-    stage.backing.mishaps.push("no-leader", "no-leader");
+    stage.backend.mishaps.push("no-leader", "no-leader");
     await stage.fireAlarm();
     expect(receiver.received).toHaveLength(0);
     await stage.pass(1_000);

@@ -3,7 +3,7 @@ import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
 import { createApi } from "../../src/routing/context.ts";
-import { backingOf } from "../../src/routing/subscription-store.ts";
+import { backendOf } from "../../src/routing/subscription-store.ts";
 import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness, type Vars } from "../worker/api/harness.ts";
 
@@ -54,7 +54,7 @@ export class FakeDispatchers {
 
   #of(cluster: string): Subscriptions {
     const served =
-      this.#served.get(cluster) ?? new Subscriptions(this.#backing(cluster), this.#world(), 0.25);
+      this.#served.get(cluster) ?? new Subscriptions(this.#backend(cluster), this.#world(), 0.25);
     this.#served.set(cluster, served);
     return served;
   }
@@ -70,7 +70,7 @@ export class FakeDispatchers {
     };
   }
 
-  #backing(cluster: string) {
+  #backend(cluster: string) {
     const nodes = this.#nodes;
     let now = 0;
     const sleep = async (ms: number): Promise<void> => {
@@ -78,7 +78,7 @@ export class FakeDispatchers {
     };
     const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
     const env = { CLUSTER: cluster, REGIONS: "wnam,enam,weur" } as Env;
-    return backingOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, location: null }));
+    return backendOf(api, () => ({ env, nodes, deadline: now + 10_000, beganAt: now, location: null }));
   }
 }
 

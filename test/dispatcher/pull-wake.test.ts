@@ -136,7 +136,7 @@ describe("a claim", () => {
     await stage.append("events/a");
     await untilEvents(1);
     await untilDelivered();
-    await stage.backing.command({ kind: "delete", name: "events/a" });
+    await stage.backend.command({ kind: "delete", name: "events/a" });
     expect(await claim()).toMatchObject({ body: { error: { code: "NO_PENDING_WORK" } } });
     await stage.append("events/b");
     expect((await untilEvents(2))[1]).toMatchObject({ generation: 2, stream: "events/b" });

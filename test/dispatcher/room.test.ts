@@ -10,7 +10,7 @@ import {
 import { subscriptionOf as shownOf } from "../../src/protocol/subscriptions/view.ts";
 import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import { appendTo } from "../node/storage/fixture.ts";
-import { MemoryBacking } from "./memory-backing.ts";
+import { MemoryBackend } from "./memory-backend.ts";
 import { STREAM_ROOT, Stage } from "./stage.ts";
 
 const WAKE = "wake/pool";
@@ -35,7 +35,7 @@ async function restore(name: string): Promise<void> {
     { kind: "batch", start, count: 2, records, timestamp: 0, producer: null },
     { kind: "finish", tail, state, timestamp: 0, producer: null, deleted: false },
   ];
-  for (const step of steps) await stage.backing.command({ kind: "restore", name, from: "file", step });
+  for (const step of steps) await stage.backend.command({ kind: "restore", name, from: "file", step });
   stage.subscriptions.tell([name]);
 }
 
@@ -47,7 +47,7 @@ async function afterUnlinking(path: string) {
 }
 
 const remove = async (name: string) => {
-  await stage.backing.command({ kind: "delete", name });
+  await stage.backend.command({ kind: "delete", name });
   stage.subscriptions.tell([name]);
 };
 const untilIncomplete = () =>
@@ -209,14 +209,14 @@ describe("the room of a tenant's subscriptions", () => {
   it("holds fewer streams if their names are long, also if all come at once", async () => {
     // The stage's clock stands still, so a tenant that has used its quota would never get more.
     vi.spyOn(RateLimiter.prototype, "mustWait").mockReturnValue(false);
-    const { command } = MemoryBacking.prototype;
+    const { command } = MemoryBackend.prototype;
     const { promise: allDecided, resolve } = Promise.withResolvers<void>();
     let left = 7;
     const decided = (): void => void (--left === 0 && resolve());
-    vi.spyOn(stage.backing, "command").mockImplementation(async (...sent) => {
+    vi.spyOn(stage.backend, "command").mockImplementation(async (...sent) => {
       decided();
       await allDecided;
-      return command.apply(stage.backing, sent);
+      return command.apply(stage.backend, sent);
     });
     const statuses = await Promise.all(Array.from({ length: left }, (_, id) => put(id).finally(decided)));
     expect(statuses.sort()).toEqual([201, 201, 201, 201, 201, 400, 400]);

@@ -4,7 +4,7 @@ import { SLOTS, slotOf } from "../../src/core/log/slot.ts";
 import { formatOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
-import { type Backing, backingOf } from "../../src/routing/subscription-store.ts";
+import { type Backend, backendOf } from "../../src/routing/subscription-store.ts";
 import type { FakeNodes } from "../worker/api/fake-nodes.ts";
 import { Harness } from "../worker/api/harness.ts";
 import { Stage } from "./stage.ts";
@@ -23,7 +23,7 @@ const pull = { type: "pull-wake", pattern: "events/*", wake_stream: wakeStream }
 
 let api: Harness;
 let nodes: FakeNodes;
-let stage: Stage<Backing>;
+let stage: Stage<Backend>;
 /** The dispatcher's pauses between two attempts end with this promise. */
 let pause: Promise<void>;
 
@@ -40,7 +40,7 @@ beforeEach(async () => {
   };
   const own = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep });
   const begin = () => ({ env: vars as Env, nodes, deadline: now + 10_000, beganAt: null, location: null });
-  stage = new Stage(backingOf(own, begin));
+  stage = new Stage(backendOf(own, begin));
   await stage.create(wakeStream);
 });
 
@@ -71,7 +71,7 @@ const untilWoken = (generation: number) =>
 /** Whether a shard has the log that makes a later shard report its changes. */
 async function isMarked(index: number): Promise<boolean> {
   const query = { kind: "describe", name: SUBSCRIPTIONS_LOG } as const;
-  return (await stage.backing.query(query, (index * SLOTS) / shards.length)).kind === "description";
+  return (await stage.backend.query(query, (index * SLOTS) / shards.length)).kind === "description";
 }
 
 test("a pattern finds the streams of all shards, and the wake goes to the shard of its stream", async () => {

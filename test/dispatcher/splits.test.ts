@@ -2,7 +2,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
-import { type Backing, backingOf } from "../../src/routing/subscription-store.ts";
+import { type Backend, backendOf } from "../../src/routing/subscription-store.ts";
 import { appendTo } from "../node/storage/fixture.ts";
 import { FleetNodes, isCommand, isQuery, namesIn } from "../routing/fleet-nodes.ts";
 import { Stage } from "./stage.ts";
@@ -14,10 +14,10 @@ const pull = { type: "pull-wake", pattern: "events/*", wake_stream: wakeStream }
 const allNodes = ["main", "main~8", "main~c"].flatMap((shard) => [1, 2, 3].map((id) => `${shard}/${id}`));
 
 let nodes: FleetNodes;
-let stage: Stage<Backing>;
+let stage: Stage<Backend>;
 
 /** The cluster, as a new isolate sees it. */
-function newBacking(): Backing {
+function newBackend(): Backend {
   const { world } = nodes;
   const env = { LOCAL: "on" } as Env;
   const begin = () => ({
@@ -27,21 +27,21 @@ function newBacking(): Backing {
     beganAt: null,
     location: null,
   });
-  return backingOf(createApi(world), begin);
+  return backendOf(createApi(world), begin);
 }
 
 beforeEach(async () => {
   vi.spyOn(console, "error").mockReturnValue();
   nodes = new FleetNodes();
-  stage = new Stage(newBacking());
+  stage = new Stage(newBackend());
   for (const path of [wakeStream, low, high]) await stage.create(path);
 });
 
 /** Appends as a Worker does, so that the dispatcher learns nothing of the shards. */
 async function append(path: string): Promise<void> {
-  const backing = newBacking();
-  await backing.command(createCommand(path));
-  await backing.command(appendTo(path));
+  const backend = newBackend();
+  await backend.command(createCommand(path));
+  await backend.command(appendTo(path));
 }
 
 /** Brings the reports of all living leaders to the dispatcher, and lets it work, until no more come. */
@@ -72,7 +72,7 @@ async function expectWake(stream: string): Promise<void> {
 
 test("a dispatcher that began with one shard follows two splits, and the cursors stay", async () => {
   await append(high);
-  await newBacking().command(
+  await newBackend().command(
     createCommand(otherLow, { fork: { sourceName: high, anchor: null, subOffset: 0, at: null } }),
   );
   await stage.put("sub", pull);
@@ -130,7 +130,7 @@ test("a record from just before the split wakes, although the old leader dies be
 test("an alarm takes few subscriptions while a shard may still name others", async () => {
   for (let at = 0; at < 10; at += 1) await stage.put(`sub-${at}`, pull);
   nodes.split();
-  stage = new Stage(newBacking());
+  stage = new Stage(newBackend());
   stage.subscriptions.tell(null);
   nodes.asked.length = 0;
   await stage.fireAlarm();

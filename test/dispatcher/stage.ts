@@ -5,8 +5,8 @@ import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import { subscriptionInput } from "../../src/protocol/subscriptions/configuration.ts";
 import type { Operation, OperationReply } from "../../src/protocol/subscriptions/operation.ts";
 import type { Subscription } from "../../src/protocol/subscriptions/state.ts";
-import { type Backing, Store } from "../../src/routing/subscription-store.ts";
-import { MemoryBacking } from "./memory-backing.ts";
+import { type Backend, Store } from "../../src/routing/subscription-store.ts";
+import { MemoryBackend } from "./memory-backend.ts";
 
 export const STREAM_ROOT = "https://server.example/v1/stream";
 
@@ -14,8 +14,8 @@ const patience = { timeout: 20_000, interval: 2 };
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() };
 
 /** The dispatcher with its alarm, and a cluster behind it. The test controls the time. */
-export class Stage<B extends Backing = MemoryBacking> {
-  readonly backing: B;
+export class Stage<B extends Backend = MemoryBackend> {
+  readonly backend: B;
   /** Later than the real present, by which the expiry of tokens is checked. */
   now = 4_000_000_000_000;
   /** The quota of a tenant in the next instance of the object. */
@@ -25,8 +25,8 @@ export class Stage<B extends Backing = MemoryBacking> {
   readonly #instances: object[] = [];
   subscriptions: Subscriptions;
 
-  constructor(backing?: B) {
-    this.backing = (backing ?? new MemoryBacking()) as B;
+  constructor(backend?: B) {
+    this.backend = (backend ?? new MemoryBackend()) as B;
     this.subscriptions = this.#object();
   }
 
@@ -45,7 +45,7 @@ export class Stage<B extends Backing = MemoryBacking> {
     const instance = {};
     this.#instances.push(instance);
     return new Subscriptions(
-      this.backing,
+      this.backend,
       {
         now: () => this.now,
         random: () => 0.5,
@@ -108,22 +108,22 @@ export class Stage<B extends Backing = MemoryBacking> {
 
   /** The subscription as it is replicated. */
   async stored(id: string): Promise<Subscription> {
-    const stored = await new Store(this.backing).get(id);
+    const stored = await new Store(this.backend).get(id);
     if (stored === null) throw new Error(`there is no subscription ${id}`);
     return stored.subscription;
   }
 
   /** Creates a stream, and reports it as its leader would. */
   async create(path: string): Promise<void> {
-    await this.backing.command(createCommand(path));
+    await this.backend.command(createCommand(path));
     this.subscriptions.tell([path]);
   }
 
   /** Appends a record without reporting it. Creates the stream if it does not exist. */
   async appendSilently(path: string): Promise<void> {
-    await this.backing.command(createCommand(path));
+    await this.backend.command(createCommand(path));
     const records = encodeRecords([{ format: "json", headers: [], value: utf8.encode.encode("1") }]);
-    const outcome = await this.backing.command(appendCommand(path, { count: 1, records }));
+    const outcome = await this.backend.command(appendCommand(path, { count: 1, records }));
     expect(outcome.kind).toBe("appended");
   }
 
@@ -135,7 +135,7 @@ export class Stage<B extends Backing = MemoryBacking> {
   /** The records of a stream, as JSON. */
   async records(path: string): Promise<readonly unknown[]> {
     const limits = { until: null, recordsMax: 1_000, bytesMax: 1_000_000, waitMs: 0 };
-    const page = await this.backing.query({ kind: "page", name: path, from: { at: "earliest" }, ...limits });
+    const page = await this.backend.query({ kind: "page", name: path, from: { at: "earliest" }, ...limits });
     if (page.kind !== "page") return [];
     return page.batches
       .flatMap(({ records }) => decodeRecords(records))

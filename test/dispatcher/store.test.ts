@@ -3,12 +3,12 @@ import { LOG_NAME_LENGTH_MAX } from "../../src/core/log/limits.ts";
 import { LINKS_MAX, subscriptionInput } from "../../src/protocol/subscriptions/configuration.ts";
 import { Store } from "../../src/routing/subscription-store.ts";
 import { subscriptionOf } from "./fixture.ts";
-import { MemoryBacking } from "./memory-backing.ts";
+import { MemoryBackend } from "./memory-backend.ts";
 
 const LAST = Number.MAX_SAFE_INTEGER;
 
 test("the largest possible subscription is written and read again", async () => {
-  const store = new Store(new MemoryBacking());
+  const store = new Store(new MemoryBackend());
   const streams = Array.from({ length: LINKS_MAX }, (_, i) => String(i).padStart(LOG_NAME_LENGTH_MAX, "s"));
   const configuration = subscriptionInput.parse({
     ...{ type: "webhook", pattern: "p".repeat(LOG_NAME_LENGTH_MAX), streams, lease_ttl_ms: 600_000 },

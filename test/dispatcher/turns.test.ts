@@ -22,7 +22,7 @@ beforeEach(async () => {
 /** Takes the turn of the subscription `a` with a write that hangs. Returns what ends it. */
 async function takeTurn(): Promise<() => Promise<void>> {
   const [sent, arrival] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  stage.backing.mishaps.push(() => {
+  stage.backend.mishaps.push(() => {
     sent.resolve();
     return arrival.promise;
   });
@@ -99,7 +99,7 @@ describe("a subscription whose turn is taken", () => {
     stage.subscriptions.tell(null);
     await stage.fireAlarm();
     const asked = Promise.withResolvers<void>();
-    vi.spyOn(stage.backing, "query").mockImplementationOnce(() => new Promise(() => asked.resolve()));
+    vi.spyOn(stage.backend, "query").mockImplementationOnce(() => new Promise(() => asked.resolve()));
     await endTurn();
     await asked.promise;
     await stage.pass(5_000);

@@ -328,7 +328,7 @@ it("a webhook is called with a signature that the published keys verify, also du
   expect(kids).toEqual([kids[0], kids[0], kids[2], kids[2]]);
   expect(kids[2]).not.toBe(kids[0]);
   // The cluster has none of the keys, so its backups have none either.
-  const written = stage.backing.commands.flatMap((command) =>
+  const written = stage.backend.commands.flatMap((command) =>
     command.kind === "metadata" ? command.key : [],
   );
   expect(new Set(written)).toEqual(new Set(["s:sub"]));
@@ -361,7 +361,7 @@ describe("the subscriptions of a tenant", () => {
       wake_stream: `${prefix}wakes`,
     });
     for (const prefix of ["a/", "b/"])
-      await stage.backing.command(
+      await stage.backend.command(
         createCommand(`${prefix}wakes`, { settings: { ...plainSettings, contentType: "application/json" } }),
       );
     await putMany(60, pull("a/"));

@@ -4,7 +4,7 @@ import { noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { Node } from "../../src/node/node.ts";
-import type { Answer, Carried } from "../../src/protocol/transport/requests.ts";
+import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
 import { appendTo, everything } from "./storage/fixture.ts";
 
@@ -22,13 +22,13 @@ function asleepAfter(commands: readonly Command[]) {
   for (const command of commands) leader.run({ kind: "command", command });
   hear();
   leader.fireAlarm(1_000);
-  const wake = (command: Command, carried: Carried = {}): Answer | undefined => {
+  const wake = (command: Command, header: RequestHeader = {}): Answer | undefined => {
     host.forget();
     host.pass(60_000);
     const node = new Node(host, drowsy);
     expect(node.status()?.asleep).toBe(true);
     const answers: Answer[] = [];
-    node.request({ kind: "command", command, ...carried }, 1_000, false, (answer) => answers.push(answer));
+    node.request({ kind: "command", command, ...header }, 1_000, false, (answer) => answers.push(answer));
     host.flush();
     return answers[0];
   };

@@ -23,14 +23,14 @@ const alias = () => aliasOf(name, nodes.fleet.host("main/1").storage.view(everyt
 async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {}): Promise<string> {
   const { world } = nodes;
   const env = { LOCAL: "on" } as Env;
-  const carried = { tenant: "log-", limits: { ...noLimits, ...limits } };
+  const header = { tenant: "log-", limits: { ...noLimits, ...limits } };
   const call = {
     env,
     nodes: world.nodes(env),
     deadline: world.now() + 10_000,
     beganAt: null,
     location: null,
-    carried,
+    header,
   };
   try {
     const outcome = await createApi(world).shards.command(call, firstShard(env), createCommand(name, parts));

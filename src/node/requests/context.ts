@@ -48,7 +48,7 @@ interface CoalescingAppend {
 export interface Caller {
   /** The member nearest to the request's client. Null: not known. */
   readonly near: NodeId | null;
-  /** See `Carried`. */
+  /** See `RequestHeader`. */
   readonly slot: number | undefined;
   /** The limits of its tenant. */
   readonly quotas: readonly Quota[];

@@ -23,7 +23,12 @@ import { firstNeeded, type LogView } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
 import { type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
-import type { Carried, FailureReason, UsagePart, UsageQuery } from "../../protocol/transport/requests.ts";
+import type {
+  FailureReason,
+  RequestHeader,
+  UsagePart,
+  UsageQuery,
+} from "../../protocol/transport/requests.ts";
 import type { NodeParts } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
 import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
@@ -90,7 +95,7 @@ export class Quotas {
    * `seenIndex` is the end of the log when the commands came.
    */
   of(
-    { tenant = "", limits }: Carried,
+    { tenant = "", limits }: RequestHeader,
     commands: readonly Command[],
     seenIndex: Index,
   ): readonly Quota[] | "counting" {

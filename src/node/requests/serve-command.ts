@@ -12,12 +12,12 @@ import { lowered } from "../../core/soft-invariant.ts";
 import { answerTo } from "../../protocol/transport/answers.ts";
 import type {
   Answer,
-  Carried,
   CommandRequest,
   CommandsRequest,
   Failure,
   FailureReason,
   OutcomeAnswer,
+  RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
 import { type Expected, PendingRequest } from "./waiting.ts";
@@ -35,7 +35,7 @@ interface Recipient {
 export function serveCommand(
   parts: MemberParts,
   command: Command,
-  { near, beganAt, slot }: Carried & Pick<CommandRequest, "near" | "beganAt">,
+  { near, beganAt, slot }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {

@@ -2,7 +2,13 @@ import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
 import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
-import type { Answer, Carried, Page, PageQuery, QueryRequest } from "../../protocol/transport/requests.ts";
+import type {
+  Answer,
+  Page,
+  PageQuery,
+  QueryRequest,
+  RequestHeader,
+} from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import {
   awaitTurn,
@@ -15,7 +21,7 @@ import {
 } from "./context.ts";
 import type { PendingRequest } from "./waiting.ts";
 
-type Asked = Carried & QueryRequest;
+type Asked = RequestHeader & QueryRequest;
 
 /**
  * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
@@ -49,9 +55,9 @@ export function serveQuery(parts: MemberParts, request: Asked, context: ServeCon
     const { id, currentTerm: term } = parts.raft.state;
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
     parts.storage.assertCurrent();
-    const { query: _, consistency: _c, minIndex: _i, ...carried } = request;
+    const { query: _, consistency: _c, minIndex: _i, ...header } = request;
     const asked = {
-      ...carried,
+      ...header,
       kind: "read-index",
       asker: { id, term },
       ...(mayWrite && { mayWrite }),

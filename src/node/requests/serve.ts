@@ -4,10 +4,10 @@ import type { MembersChange } from "../../core/raft/membership.ts";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import type {
   Answer,
-  Carried,
   CommandRequest,
   CommandsRequest,
   Request,
+  RequestHeader,
   SplitRequest,
 } from "../../protocol/transport/requests.ts";
 import {
@@ -91,7 +91,7 @@ function serve(parts: MemberParts, request: MemberRequest, context: ServeContext
 }
 
 /** Names the leader. A leader that is pinged begins a read, because that sends each follower a heartbeat. */
-function serveLeader(parts: MemberParts, { suspects }: Carried, pending: PendingRequest): void {
+function serveLeader(parts: MemberParts, { suspects }: RequestHeader, pending: PendingRequest): void {
   const { raft, detector } = parts;
   raft.tickForRequest(parts.now());
   if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
@@ -110,7 +110,7 @@ function serveLeader(parts: MemberParts, { suspects }: Carried, pending: Pending
 /** Any entry that is appended from now on confirms the read by its commit. The follower that asks may be the first to see that. */
 function serveReadIndex(
   parts: MemberParts,
-  { asker, mayWrite }: Carried & { readonly mayWrite?: true },
+  { asker, mayWrite }: RequestHeader & { readonly mayWrite?: true },
   pending: PendingRequest,
 ): void {
   const { lastIndex, currentTerm: term } = parts.raft.state;
@@ -158,7 +158,7 @@ function lead(parts: MemberParts, request: LeaderRequest, context: ServeContext)
  */
 function serveWrite(
   parts: MemberParts,
-  request: Carried & (CommandRequest | CommandsRequest),
+  request: RequestHeader & (CommandRequest | CommandsRequest),
   context: ServeContext,
 ): void {
   const { pending } = context;

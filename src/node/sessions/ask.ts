@@ -30,12 +30,12 @@ export interface ShardNode extends AskableNode {
  * only because a session never creates a log.
  */
 export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketTerms): AskableNode {
-  const carried = { ...(tenant && { tenant }), ...(limits && { limits }) };
+  const header = { ...(tenant && { tenant }), ...(limits && { limits }) };
   const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
-    const byName = await node.ask<R>({ ...request, ...carried, ...slot });
+    const byName = await node.ask<R>({ ...request, ...header, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
-    const byLog = await node.ask<R>({ ...request, ...carried, slot: node.firstSlot });
+    const byLog = await node.ask<R>({ ...request, ...header, slot: node.firstSlot });
     // Only the shard of a name can say that it has no log.
     return findsNoIncarnation(byLog) ? byName : byLog;
   };

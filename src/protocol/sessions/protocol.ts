@@ -3,7 +3,7 @@ import type { Index } from "../../core/raft/types.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { Grant } from "../auth/grant.ts";
 import type { FoundPage } from "../transport/answers.ts";
-import type { Carried } from "../transport/requests.ts";
+import type { RequestHeader } from "../transport/requests.ts";
 
 /** The version of the messages, as `Sec-WebSocket-Protocol` (RFC 6455 §1.9). */
 export const SESSION_PROTOCOL = "timberline.v1";
@@ -55,7 +55,7 @@ export const closeCodes = {
 export type SocketKind = "session" | "follow" | "events" | "watch";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
-export interface SocketTerms extends Omit<Carried, "slot"> {
+export interface SocketTerms extends Omit<RequestHeader, "slot"> {
   readonly kind: SocketKind;
   /** The name of the cluster, as problems have it. */
   readonly cluster: string;

@@ -23,7 +23,7 @@ export interface NodeAddress {
 }
 
 /** A request to a node, from the Worker or from a follower on the Worker's behalf. */
-export type Request = Carried &
+export type Request = RequestHeader &
   (
     | CommandRequest
     | CommandsRequest
@@ -48,7 +48,7 @@ export type Request = Carried &
   );
 
 /** The fields that a request of any kind can carry. They stay with it when it is forwarded. */
-export interface Carried {
+export interface RequestHeader {
   /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
   readonly traceparent?: string;
   /** The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */

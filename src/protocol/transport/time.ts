@@ -122,7 +122,7 @@ export interface SlowCall {
 }
 
 /** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are expensive. */
-export function noticing({ afterMs, notify }: SlowCall, after: After = byTimer): After {
+export function reportingSlow({ afterMs, notify }: SlowCall, after: After = byTimer): After {
   return (ms, run) => {
     const arm = (nextMs: number, leftMs: number): (() => void) =>
       nextMs >= leftMs

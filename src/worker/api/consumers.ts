@@ -15,8 +15,8 @@ import * as z from "../../protocol/http/zod.ts";
 import type { MetadataQuery } from "../../protocol/transport/requests.ts";
 import {
   ask,
-  carryOut,
   describeLog,
+  execute,
   type Freshness,
   found,
   newest,
@@ -148,7 +148,7 @@ export const putConsumer = route({
       leaseMs: lease?.ttl_ms ?? null,
       expectedVersion: expectedVersion(headers),
     };
-    const outcome = await carryOut(await context(), { kind: "consumer", name, consumer, ...change });
+    const outcome = await execute(await context(), { kind: "consumer", name, consumer, ...change });
     if (outcome.consumer === null) throw consumerNotFound(name, consumer);
     return c.json(consumerOf(consumer, outcome.consumer), 200, { ETag: versionTag(outcome.consumer) });
   },
@@ -218,7 +218,7 @@ export const deleteConsumer = route({
     const deletion = { kind: "metadata", name, value: null, expectedVersion: version } as const;
     // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
     const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
-    await carryOut({ ...ctx, call }, { ...deletion, key: entry.key });
+    await execute({ ...ctx, call }, { ...deletion, key: entry.key });
     return c.body(null, 204);
   },
 });
@@ -237,7 +237,7 @@ async function released(
   const { lease, version } = consumerIn(entry);
   if (lease === null) return version;
   const release = { kind: "consumer", name, consumer, position: null, holder, leaseMs: 0 } as const;
-  const outcome = await carryOut(ctx, { ...release, expectedVersion: version });
+  const outcome = await execute(ctx, { ...release, expectedVersion: version });
   // Another client has deleted the consumer meanwhile.
   if (outcome.consumer === null) throw consumerNotFound(name, consumer);
   return outcome.consumer.version;

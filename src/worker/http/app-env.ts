@@ -49,7 +49,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     beganAt: c.get("heldSince") ?? now,
     location: locationOf(c.req.raw),
     workingSet: workingSets.get(c.req.raw),
-    carried: {
+    header: {
       ...(traceparent !== undefined && { traceparent }),
       ...(tenant && { tenant }),
       ...(limits && { limits }),

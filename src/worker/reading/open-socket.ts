@@ -10,7 +10,7 @@ import {
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../protocol/transport/answers.ts";
-import type { Carried } from "../../protocol/transport/requests.ts";
+import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { keepAliveMsOf } from "../../routing/hedging.ts";
 import { offeredProtocols } from "../auth/credential.ts";
@@ -39,10 +39,10 @@ export function upgradeRequired(detail: string): Problem {
  */
 export async function openSocket(
   { api, call, shard }: RequestContext,
-  opening: Omit<SocketOpening, "cluster" | "prefix" | keyof Carried>,
+  opening: Omit<SocketOpening, "cluster" | "prefix" | keyof RequestHeader>,
 ): Promise<Response> {
   const cluster = clusterNameOf(shard.name);
-  const text = encodeOpening({ ...opening, ...call.carried, cluster, prefix: prefixOf(call.env) });
+  const text = encodeOpening({ ...opening, ...call.header, cluster, prefix: prefixOf(call.env) });
   return api.router.socket(call, shard, text);
 }
 

@@ -5,7 +5,7 @@ import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { carryOut } from "../../routing/context.ts";
+import { execute } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { headersTold } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
@@ -65,7 +65,7 @@ export const appendToStream = route({
     if (body.length === 0) {
       if (!closes) throw new Problem("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;
-      const { tail, state } = await carryOut(await context(), close, writeRefusal);
+      const { tail, state } = await execute(await context(), close, writeRefusal);
       return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
     }
     const contentType = contentTypeOf(c.req.raw.headers);

@@ -13,7 +13,7 @@ import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { recordsOf } from "../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../protocol/records/record-input.ts";
-import { ask, carryOut, newest, type RequestContext } from "../../routing/context.ts";
+import { ask, execute, newest, type RequestContext } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { purge } from "../reading/page-cache.ts";
 import { headersTold } from "./header-docs.ts";
@@ -84,7 +84,7 @@ export const createStream = route({
     const { "stream-closed": closed } = headers;
     const batch = toBatch([...first, ...records]);
     const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
-    const { fresh, tail, state } = await carryOut(ctx, command, creationRefusal).catch((error: unknown) =>
+    const { fresh, tail, state } = await execute(ctx, command, creationRefusal).catch((error: unknown) =>
       explainExisting(ctx, command, error),
     );
     return c.body(null, fresh ? 201 : 200, {
@@ -104,7 +104,7 @@ export const deleteStream = route({
   query: null,
   responses: { 204: { description: "The stream is deleted." } },
   async handle({ c, params, context }) {
-    await carryOut(await context(), { kind: "delete", name: params.path });
+    await execute(await context(), { kind: "delete", name: params.path });
     purge(c, params.path);
     return c.body(null, 204);
   },

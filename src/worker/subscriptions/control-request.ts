@@ -21,7 +21,7 @@ import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import type { Api } from "../../routing/context.ts";
 import { dispatcherOf } from "../../routing/jurisdiction.ts";
-import { backingOf, Store } from "../../routing/subscription-store.ts";
+import { backendOf, Store } from "../../routing/subscription-store.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
 import { credentialInHeader } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
@@ -82,7 +82,7 @@ async function readFromDispatcher<T>(what: string, reading: Promise<T>): Promise
 
 /** The stored subscriptions. */
 export function storeOf(c: Context<AppEnv>, api: Api): Store {
-  return new Store(backingOf(api, () => callOf(c, api.world, TIMEOUT_MS)));
+  return new Store(backendOf(api, () => callOf(c, api.world, TIMEOUT_MS)));
 }
 
 /** A value of a request, checked by `schema`. Throws `INVALID_REQUEST`. */

@@ -3,7 +3,7 @@ import type { Command } from "../../../src/core/log/types.ts";
 import { Problem } from "../../../src/protocol/http/problem.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
-import { noticing } from "../../../src/protocol/transport/time.ts";
+import { reportingSlow } from "../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import {
   type Api,
@@ -103,7 +103,7 @@ function nodesOf(world: SplitWorld, network: Network): Nodes {
     async ask(address, request, terms) {
       // The simulation of one shard covers late commands, and the clocks that they need.
       const sent = { ...request, beganAt: undefined };
-      const endWatch = terms.slow && noticing(terms.slow, world.after)(terms.timeoutMs, () => {});
+      const endWatch = terms.slow && reportingSlow(terms.slow, world.after)(terms.timeoutMs, () => {});
       const reply = await world.promise<Reply | null>((resolve) =>
         network.call(null, address, sent, terms, resolve),
       );

@@ -1,7 +1,7 @@
 import { isRefused } from "../../../core/log/outcome.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { carryOut, leftMs, type RequestContext } from "../../../routing/context.ts";
+import { execute, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
 /** The most turns of one request, and the most calls of a turn. A Worker may make only 1,000 calls. */
@@ -37,7 +37,7 @@ async function inTurns(ctx: RequestContext, steps: readonly RestoreCommand[]): P
     const alone = left.findIndex(needsAlias);
     // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale.
     if (alone === 0 || left[0] === tried) {
-      await carryOut(ctx, left[0]);
+      await execute(ctx, left[0]);
       left = left.slice(1);
     } else {
       tried = left[0];
@@ -61,20 +61,20 @@ async function sendToHolders(
   steps: readonly RestoreCommand[],
 ): Promise<readonly RestoreCommand[]> {
   const { api, call } = ctx;
-  const holderOf = ({ name }: RestoreCommand) => api.shards.holder(ctx.shard, name);
+  const locate = ({ name }: RestoreCommand) => api.shards.locate(ctx.shard, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
     if (own[0] === undefined || order >= callsMax) return own;
-    const { shard, alias } = holderOf(own[0]);
-    const carried = { ...call.carried, ...(alias !== null && { slot: alias }) };
+    const { shard, alias } = locate(own[0]);
+    const header = { ...call.header, ...(alias !== null && { slot: alias }) };
     try {
-      return await sendToShard({ api, call: { ...call, carried }, shard }, own);
+      return await sendToShard({ api, call: { ...call, header }, shard }, own);
     } catch (error) {
       // A split has become known. Steps that were done can be done again.
-      if (own.some((step) => holderOf(step).shard.name !== shard.name)) return own;
+      if (own.some((step) => locate(step).shard.name !== shard.name)) return own;
       throw error;
     }
   };
-  const calls = Map.groupBy(steps, (step) => holderOf(step).alias ?? holderOf(step).shard.name);
+  const calls = Map.groupBy(steps, (step) => locate(step).alias ?? locate(step).shard.name);
   const undone = new Set((await Promise.all([...calls.values()].map(send))).flat());
   return steps.filter((step) => undone.has(step));
 }

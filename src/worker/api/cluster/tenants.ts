@@ -11,7 +11,7 @@ import type { TenantMeasures } from "../../../protocol/transport/status.ts";
 import {
   ask,
   askShard,
-  carryOut,
+  execute,
   type Freshness,
   inEachShard,
   newest,
@@ -158,9 +158,9 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
 }
 
 async function storeIn(there: RequestContext, key: string, value: Uint8Array): Promise<void> {
-  await carryOut(there, createCommand(TENANTS_LOG));
+  await execute(there, createCommand(TENANTS_LOG));
   try {
-    await carryOut(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
+    await execute(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
     if (!(error instanceof Problem && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
     // The newer change may be this one: a shard inherits what was stored just before its split.

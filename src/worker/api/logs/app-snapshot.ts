@@ -12,7 +12,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { snapshotJson } from "../../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../../protocol/records/record-input.ts";
 import { snapshotOutput } from "../../../protocol/records/schemas.ts";
-import { ask, carryOut, found, renew } from "../../../routing/context.ts";
+import { ask, execute, found, renew } from "../../../routing/context.ts";
 import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { paidBody } from "../../http/payer.ts";
@@ -58,11 +58,11 @@ export const putSnapshot = route({
     const value = encodeRecords([await stateIn(c.req.raw)]);
     const ctx = await context();
     const before = toSeq(query.before);
-    const saved = await carryOut(ctx, { kind: "snapshot", name, before, value });
+    const saved = await execute(ctx, { kind: "snapshot", name, before, value });
     // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing happened.
     const call = { ...ctx.call, mayHaveHappened: true } as const;
     if (query.trim === "true") {
-      await carryOut({ ...ctx, call }, { kind: "trim", name, before });
+      await execute({ ...ctx, call }, { kind: "trim", name, before });
       purge(c, name);
     }
     return c.json({ before: saved.before, stored: saved.stored });
@@ -137,7 +137,7 @@ export const deleteSnapshot = route({
   params: logParams,
   responses: { 204: { description: "The log has no snapshot." } },
   async handle({ c, params: { log: name }, context }) {
-    await carryOut(await context(), {
+    await execute(await context(), {
       kind: "metadata",
       name,
       key: APP_SNAPSHOT_KEY,

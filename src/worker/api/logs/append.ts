@@ -15,7 +15,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
 import { appendedJson, appendOutput } from "../../../protocol/records/schemas.ts";
-import { carryOut } from "../../../routing/context.ts";
+import { execute } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
@@ -109,6 +109,6 @@ export const appendRecords = route({
     const creation = creations[isAdmin ? query.create : "false"];
     const command = appendCommand(name, batch, { ...conditions, ...creation, contentType });
     const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
-    return c.json(appendedJson(await carryOut(await context(), command, explain)));
+    return c.json(appendedJson(await execute(await context(), command, explain)));
   },
 });

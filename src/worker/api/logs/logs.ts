@@ -18,8 +18,8 @@ import * as z from "../../../protocol/http/zod.ts";
 import type { Description, Logs, LogsQuery } from "../../../protocol/transport/requests.ts";
 import {
   askShard,
-  carryOut,
   describeLog as described,
+  execute,
   type Freshness,
   inEachShard,
   notOlderThan,
@@ -93,10 +93,10 @@ async function create(ctx: RequestContext, name: string, input: LogInput): Promi
   const wanted = { settings: settingsOf(input), fork, sets };
   if (fork !== null) {
     // If a different log has this name, the request is refused before any of that log's settings change.
-    const outcome = await carryOut(ctx, createCommand(name, { ...wanted, existing: "match" }));
+    const outcome = await execute(ctx, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }
-  return carryOut(ctx, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
+  return execute(ctx, createCommand(name, { ...wanted, existing: sets.length === 0 ? "keep" : "set" }));
 }
 
 const tailHeaders = {
@@ -245,7 +245,7 @@ export const deleteLog = route({
   params: logParams,
   responses: { 204: { description: "It is deleted." } },
   async handle({ c, params, context }) {
-    await carryOut(await context(), { kind: "delete", name: params.log });
+    await execute(await context(), { kind: "delete", name: params.log });
     purge(c, params.log);
     return c.body(null, 204);
   },
@@ -339,7 +339,7 @@ async function change(
   ctx: RequestContext,
   command: TrimCommand | CloseCommand | FenceCommand,
 ): Promise<Response> {
-  const { tail, state, duplicate } = await carryOut(ctx, command);
+  const { tail, state, duplicate } = await execute(ctx, command);
   const { earliest, closed, fencingToken: fencing_token } = state;
   const output: z.infer<typeof changedOutput> = { earliest, tail, closed, fencing_token, duplicate };
   return Response.json(output);

@@ -7,7 +7,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
 import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
-import type { Holder } from "../../../routing/shards.ts";
+import type { LogLocation } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
@@ -37,14 +37,14 @@ export const openSession = route({
     const ctx = await context();
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
-    const { shard, alias: slot } = await holderOf(ctx, log);
+    const { shard, alias: slot } = await locate(ctx, log);
     const terms = log === null || slot === null ? {} : { alias: { log, slot } };
     return openSocket({ ...ctx, shard }, { kind: "session", grant, protocol, position: null, ...terms });
   },
 });
 
 /** The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet, and finds out the members. */
-async function holderOf(ctx: RequestContext, log: string | null): Promise<Holder> {
+async function locate(ctx: RequestContext, log: string | null): Promise<LogLocation> {
   if (log === null) {
     await askShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
     return { shard: ctx.shard, alias: null };

@@ -9,7 +9,7 @@ import { evaluate } from "../../src/node/reading/queries.ts";
 import { Problem } from "../../src/protocol/http/problem.ts";
 import type { ResultOf } from "../../src/protocol/transport/answers.ts";
 import type { Query } from "../../src/protocol/transport/requests.ts";
-import type { Backing } from "../../src/routing/subscription-store.ts";
+import type { Backend } from "../../src/routing/subscription-store.ts";
 import { lastIndex as lastIndexOf, persist } from "../node/storage/fixture.ts";
 import { memoryStorage } from "../node/storage/node-database.ts";
 
@@ -20,7 +20,7 @@ import { memoryStorage } from "../node/storage/node-database.ts";
 export type Mishap = "lost-before" | "lost-after" | "late" | "no-leader" | (() => Promise<void>);
 
 /** A cluster without consensus: all of its entries are committed. Its decisions and its reads are the real ones. */
-export class MemoryBacking implements Backing {
+export class MemoryBackend implements Backend {
   readonly shards = [0];
   /** The leader's clock, ms since the epoch. */
   now = 1_000_000;
