@@ -107,5 +107,4 @@ test.each(locations)(
     );
     expect(records.map(({ data }) => data)).toEqual(["everywhere"]);
   },
-  20_000,
 );

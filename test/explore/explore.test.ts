@@ -20,7 +20,7 @@ describe("no order of events breaks an invariant", () => {
     ["two elections", { ...none, terms: 2, timeouts: 2 }, 12_919],
     ["an election and a read", { ...none, terms: 1, timeouts: 1, reads: 1 }, 7_149],
     ["a proposal", { ...none, terms: 1, timeouts: 1, proposals: 1 }, 615],
-  ])("%s", { timeout: 60_000 }, (_, bounds, states) => {
+  ])("%s", (_, bounds, states) => {
     const report = explore(startOf("empty", bounds.nodes), bounds, unlimited);
     expect(report).toMatchObject({ finding: null, isExhausted: true, states });
   });
@@ -38,7 +38,7 @@ describe("no order of events breaks an invariant", () => {
   });
 });
 
-test("a vote that is not written is found, with the steps that lead to it", { timeout: 60_000 }, () => {
+test("a vote that is not written is found, with the steps that lead to it", () => {
   const mutant = mutants.find(({ name }) => name === "forget to persist the vote");
   if (mutant === undefined) throw new Error("there is no such fault");
   const copy = new MutatedCopy();

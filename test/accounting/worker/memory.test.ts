@@ -13,6 +13,7 @@ import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { FakeNodes } from "../../worker/api/fake-nodes.ts";
 import { unreachable } from "../../worker/api/harness.ts";
 import {
+  admin,
   anonymous,
   makeFullLog,
   makeLog,
@@ -27,6 +28,8 @@ import {
 
 setFlagsFromString("--expose-gc");
 setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+// V8 drops megabytes of unused bytecode when it likes. Between two measurements, that would look like memory that a request held.
+setFlagsFromString("--no-flush-bytecode");
 const collectGarbage: (options?: { type: "minor" }) => void = runInNewContext("gc");
 
 const text = "x".repeat(600_000);
@@ -77,7 +80,7 @@ function uncounted(): number {
 let atRest = 0;
 
 /** The most bytes that copies of a request hold and nobody pays for: during each call to a node, and while their readers pause. */
-async function mostUncounted(probe: Probe): Promise<number> {
+async function mostUncounted(probe: Probe, sendOne = send): Promise<number> {
   now += 3_000;
   let most = 0;
   const look = (): void => {
@@ -88,7 +91,7 @@ async function mostUncounted(probe: Probe): Promise<number> {
     collectGarbage();
     most = Math.max(most, uncounted());
   };
-  await inFlight(probe, look);
+  await inFlight(() => sendOne(probe), look);
   expect(heldBytesOf(api).total, `${titleOf(probe)} gives its room back`).toBe(0);
   if (most === 0) return 0;
   // Loaded code and cached pages stay.
@@ -98,11 +101,11 @@ async function mostUncounted(probe: Probe): Promise<number> {
   return most - atRest;
 }
 
-async function inFlight(probe: Probe, look: () => void): Promise<void> {
+async function inFlight(request: () => Promise<Response>, look: () => void): Promise<void> {
   const waiting: (() => void)[] = [];
   nodes.waiting = waiting;
   const answers: Response[] = [];
-  for (let at = 0; at < copies; at += 1) void send(probe).then((answer) => answers.push(answer));
+  for (let at = 0; at < copies; at += 1) void request().then((answer) => answers.push(answer));
   while (answers.length < copies) {
     await setImmediate();
     if (waiting.length > 0) look();
@@ -128,6 +131,17 @@ const callers = [anonymous, await tenant("acme")];
 let logs = 0;
 
 beforeAll(() => makeFullLog(send, "acme", 3, text));
+
+test("a page that each request holds without paying is noticed", async () => {
+  const wasteful: Send = async (probe) => {
+    const pages = [new Uint8Array(text.length)];
+    return send(probe).finally(() => pages.pop());
+  };
+  const probe = { method: "GET", path: "/v1/logs/acme", headers: admin };
+  // The first request loads the code of its route.
+  await mostUncounted(probe);
+  expect(await mostUncounted(probe, wasteful)).toBeGreaterThan(uncountedMax);
+});
 
 test.each(operations)("$operationId holds no memory that its sender does not pay for", async (operation) => {
   const log = operation.method === "GET" ? "acme" : `acme-${logs++}`;

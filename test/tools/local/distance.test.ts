@@ -36,7 +36,7 @@ test("calls and sockets take the way between their regions, and hang or fail wit
 
   await distance.fault("weur", "hang-out");
   const answeredAt = ping();
-  await expect.poll(unreachable, { timeout: 20_000 }).toEqual(["weur"]);
+  await expect.poll(unreachable).toEqual(["weur"]);
   const healedAt = performance.now();
   await distance.heal("weur");
   expect(await answeredAt).toBeGreaterThan(healedAt);

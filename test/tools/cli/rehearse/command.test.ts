@@ -189,7 +189,7 @@ describe("the stage at Cloudflare", () => {
 
 test("the server of the package has no code of the trial Worker", async () => {
   // A bundle names each file by its path from the folder of the process that made it.
-  const trialCode = /^\/\/ \S*src\/rehearsal\//m;
+  const trialCode = /^\/\/ \S*src\/tools\/rehearsal\//m;
   expect(trialCode.test(await trialScript())).toBe(true);
   expect(trialCode.test(await workerScript("src/index.ts"))).toBe(false);
 });

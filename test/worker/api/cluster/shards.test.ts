@@ -68,10 +68,9 @@ describe("the status", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     try {
       const answer = api.send("GET", cluster);
-      await vi.waitFor(() => expect(status.mock.calls.map(([node]) => node.shard)).toContain("main~c"), {
-        interval: 1,
-        timeout: 4_000,
-      });
+      await vi.waitFor(() => expect(status).toHaveBeenCalled(), { interval: 0, timeout: 30_000 });
+      await vi.advanceTimersByTimeAsync(4_000);
+      expect(status.mock.calls.map(([node]) => node.shard)).toContain("main~c");
       await vi.advanceTimersByTimeAsync(10_000);
       expect((await answer).json.shards).toMatchObject([null, 1, 1, 1].map((leader) => ({ leader })));
     } finally {
