@@ -1,17 +1,10 @@
 import type { Message, PreVote } from "../core/raft/messages.ts";
 import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
-import type { NodeParts } from "./host.ts";
-import type { NodeCounters } from "./measures.ts";
+import type { NodeDeps } from "./host.ts";
 
 /** A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message. */
 const silenceShare = 0.8;
-
-interface DetectorParts extends NodeParts {
-  readonly counters: NodeCounters;
-  /** Writes what consensus asks for, so that it can continue. */
-  readonly write: () => void;
-}
 
 /** A ping in flight. */
 interface Ping {
@@ -30,7 +23,7 @@ interface Ping {
  * a majority can't reach it. Only timing depends on this class: to consensus, a suspicion is an election timeout.
  */
 export class FailureDetector {
-  readonly #parts: DetectorParts;
+  readonly #deps: NodeDeps;
   readonly #pingMs: number;
   #ping: Ping | null = null;
   /** The node that got the last ping. */
@@ -44,14 +37,14 @@ export class FailureDetector {
   /** When this class last began a campaign, on the clock of consensus. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: DetectorParts, pingMs: number) {
-    this.#parts = parts;
-    this.#pingMs = pingMs;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
+    this.#pingMs = deps.options.pingMs;
   }
 
   /** Whether the leader has just failed a ping. A request that is forwarded now would probably be lost. */
   get isLeaderLost(): boolean {
-    const { raft, now } = this.#parts;
+    const { raft, now } = this.#deps;
     return (
       this.#failedTerm === raft.state.currentTerm &&
       now() - this.#endedAt < raft.state.options.electionTimeoutMs
@@ -64,7 +57,7 @@ export class FailureDetector {
    */
   ignores({ type, term, from }: Message): boolean {
     const isOfSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
-    if (!isOfSuspect || this.#parts.now() >= this.#ignoreUntil) return false;
+    if (!isOfSuspect || this.#deps.now() >= this.#ignoreUntil) return false;
     this.ping(from);
     if (this.#ping !== null) this.#ping.isHeard = true;
     return true;
@@ -72,7 +65,7 @@ export class FailureDetector {
 
   /** A request needs the leader. Its sender could not reach the nodes in `suspects`. */
   needLeader(suspects: readonly NodeId[] = []): void {
-    const { raft, now } = this.#parts;
+    const { raft, now } = this.#deps;
     const { leader, role } = raft.state;
     if (leader !== null && (this.isLeaderLost || suspects.includes(leader))) this.ping();
     // The other nodes may have heard the leader until just after the last pre-vote.
@@ -81,7 +74,7 @@ export class FailureDetector {
 
   /** Calls `done` once no ping of the present leader is in flight. */
   afterPing(done: () => void): void {
-    if (this.#ping === null || this.#ping.leader !== this.#parts.raft.state.leader) done();
+    if (this.#ping === null || this.#ping.leader !== this.#deps.raft.state.leader) done();
     else this.#ping.waiters.push(done);
   }
 
@@ -90,7 +83,7 @@ export class FailureDetector {
    * Returns a function that ends the watch.
    */
   watch(abandon: () => void): () => void {
-    const { host, raft, now, enter } = this.#parts;
+    const { host, raft, now, enter } = this.#deps;
     const { currentTerm: term } = raft.state;
     const silenceMs = this.#pingMs * silenceShare;
     const overdueAt = now() + 2 * this.#pingMs;
@@ -109,8 +102,8 @@ export class FailureDetector {
   }
 
   /** Pings the leader, unless a ping is in flight. Call it within a cycle. */
-  ping(leader = this.#parts.raft.state.leader): void {
-    const { host, raft, enter, counters, now, write } = this.#parts;
+  ping(leader = this.#deps.raft.state.leader): void {
+    const { host, raft, enter, counters, now, write } = this.#deps;
     const { id, currentTerm: term } = raft.state;
     if (this.#ping !== null || leader === null || leader === id) return;
     raft.wake(now());
@@ -137,7 +130,7 @@ export class FailureDetector {
     else if (message.type === "PreVote") this.#preVoted(message);
     else if (message.type === "AppendEntries" && ping !== null) {
       ping.isHeard ||= message.from === ping.leader;
-      if ((ping.isAnswered && ping.isHeard) || ping.term !== this.#parts.raft.state.currentTerm)
+      if ((ping.isAnswered && ping.isHeard) || ping.term !== this.#deps.raft.state.currentTerm)
         this.#end(ping);
     }
   }
@@ -146,9 +139,9 @@ export class FailureDetector {
     if (this.#ping !== ping) return;
     this.#ping = null;
     ping.cancelTimer();
-    const { currentTerm, leader } = this.#parts.raft.state;
-    if (!ping.isAnswered && !this.isLeaderLost) this.#ignoreUntil = this.#parts.now() + 2 * this.#pingMs;
-    this.#endedAt = this.#parts.now();
+    const { currentTerm, leader } = this.#deps.raft.state;
+    if (!ping.isAnswered && !this.isLeaderLost) this.#ignoreUntil = this.#deps.now() + 2 * this.#pingMs;
+    this.#endedAt = this.#deps.now();
     this.#failedTerm = ping.isAnswered && ping.isHeard ? null : ping.term;
     if (this.#failedTerm === currentTerm && leader === ping.leader) this.#campaign();
     for (const done of ping.waiters) done();
@@ -156,7 +149,7 @@ export class FailureDetector {
 
   /** Another node wants to lead. Nodes that suspect a leader do so at the same moment, so random timeouts don't keep them apart. */
   #preVoted(message: PreVote): void {
-    const { raft, now } = this.#parts;
+    const { raft, now } = this.#deps;
     const { id, leader, role, currentTerm, lastTerm, lastIndex, configuration } = raft.state;
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
     const lead = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
@@ -169,7 +162,7 @@ export class FailureDetector {
   }
 
   #campaign(): void {
-    const { raft, now, write } = this.#parts;
+    const { raft, now, write } = this.#deps;
     this.#campaignedAt = now();
     write();
     raft.suspectLeader(now());

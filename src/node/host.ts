@@ -1,8 +1,12 @@
+import type { LogEntry } from "../core/log/types.ts";
+import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
+import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { NodeCounters } from "./measures.ts";
 import type { Splits } from "./splits/splits.ts";
 import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
@@ -46,12 +50,19 @@ export interface Host {
 }
 
 /** What a node's drive loop gives to its background tasks and to its requests. */
-export interface NodeParts {
+export interface NodeDeps {
   readonly host: Host;
   readonly raft: Raft;
   /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
   readonly storage: Storage;
   readonly splits: Splits;
+  readonly identity: Identity;
+  readonly options: NodeOptions;
+  readonly counters: NodeCounters;
+  /** Writes what consensus asks for, so that it can continue. Call it within a cycle. */
+  readonly write: () => void;
+  /** Proposes an entry for which no request waits. Call it within a cycle. False: the leader accepts no more. */
+  readonly propose: (entry: LogEntry) => boolean;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */

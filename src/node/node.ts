@@ -5,10 +5,8 @@ import {
   isSameIdentity,
   type Members,
   membersOf,
-  partOf,
   votersIn,
 } from "../core/raft/configuration.ts";
-import { newestFormat } from "../core/raft/format.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
@@ -21,14 +19,15 @@ import type {
   JoinRequest,
   Request,
 } from "../protocol/transport/requests.ts";
-import type { MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
+import type { MemberMeasures, Status } from "../protocol/transport/status.ts";
 import { Damaged, faultyAnswers } from "./damaged.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
-import type { MemberRequest } from "./requests/context.ts";
+import { admit } from "./requests/admission.ts";
 import { salvageBlock, salvageRows } from "./salvage.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
+import { measuresOf, statusOf } from "./status.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 
 /**
@@ -92,7 +91,9 @@ export class Node {
   /** The members, as far as this node knows; null for a node that belongs to no shard. */
   get configuration(): Configuration | null {
     return (
-      this.#member?.raft.state.configuration ?? (this.#damaged?.known ?? this.identity)?.configuration ?? null
+      this.#member?.deps.raft.state.configuration ??
+      (this.#damaged?.known ?? this.identity)?.configuration ??
+      null
     );
   }
 
@@ -102,7 +103,7 @@ export class Node {
    * removed them. And its index hides no later one.
    */
   membersAfter(knownIndex: Index): Members | null {
-    const state = this.#member?.raft.state;
+    const state = this.#member?.deps.raft.state;
     const known = state ?? this.#damaged?.known;
     if (!known) return null;
     const configurationIndex = state ? lowestConfigurationIndex(state) : known.configurationIndex;
@@ -126,7 +127,7 @@ export class Node {
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
     this.#member = new Member(this.#host, this.#options, this.#boot);
-    this.#member.armAlarm();
+    this.#member.deps.alarm.arm();
     return true;
   }
 
@@ -149,12 +150,14 @@ export class Node {
 
   /** Messages to this peer were lost, or may have been. */
   unreachable(peer: NodeId): void {
-    this.#member?.unreachable(peer);
+    const deps = this.#member?.deps;
+    deps?.counters.lost(peer);
+    deps?.enter(() => deps.raft.unreachable(peer));
   }
 
   /**
    * Serves a request, and calls `answer` exactly once. `mayForward`: the request may go to the leader, if this node does not lead.
-   * Returns a function that cancels the request, for when its caller is gone.
+   * Returns a function that cancels the request, for when its caller is gone. Appends and reads go on in `requests/admission.ts`.
    */
   request(
     request: Request,
@@ -169,14 +172,14 @@ export class Node {
     else if (request.kind === "salvage-block") salvageBlock(this.#host, request, answer);
     else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
-    else if (this.#member !== null) return serveIn(this.#member, request, timeoutMs, mayForward, answer);
+    else if (this.#member !== null) return admit(this.#member.deps, request, timeoutMs, mayForward, answer);
     else if (this.#bootstrapping === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
     else {
       const since = this.#host.now();
       this.#bootstrapping.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));
         if (this.#member === null) answer(notLeader);
-        else serveIn(this.#member, request, leftMs, mayForward, answer);
+        else admit(this.#member.deps, request, leftMs, mayForward, answer);
       });
     }
     return () => {};
@@ -194,7 +197,7 @@ export class Node {
     const report = (): void => {
       const { state = "initialized", upTo = 0 } = this.#bootstrapping ?? {};
       const member = this.#member;
-      const known = member && { members: membersOf(committedConfiguration(member.raft.state)) };
+      const known = member && { members: membersOf(committedConfiguration(member.deps.raft.state)) };
       answer({ kind: "bootstrap", state, upTo, ...known });
     };
     const isWiped = this.#boot === null && request.isSplit;
@@ -208,17 +211,17 @@ export class Node {
 
   /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a shard. */
   get replica(): Replica | null {
-    return this.#member?.replica ?? null;
+    return this.#member?.deps.replica ?? null;
   }
 
   /** Call this whenever live readers may have come or gone: they wait for commits, as reads do. */
   followed(isFollowed: boolean): void {
-    this.#member?.readers.followed(isFollowed);
+    this.#member?.deps.readers.followed(isFollowed);
   }
 
   /** Sets the alarm again if it was lost. */
   keepAlarm(): void {
-    this.#member?.armAlarm();
+    this.#member?.deps.alarm.arm();
   }
 
   /** The alarm fired: maybe late, early or twice. */
@@ -230,12 +233,12 @@ export class Node {
 
   /** What the node has counted; null while it takes no part in a shard. */
   get measures(): MemberMeasures | null {
-    return this.#member?.measures ?? null;
+    return this.#member && measuresOf(this.#member.deps);
   }
 
   /** Null for a node that belongs to no shard. */
   status(): Status | null {
-    const status = this.#boot && statusOf(this.#boot, this.#member, this.#host.now());
+    const status = this.#boot && statusOf(this.#boot, this.#member?.deps ?? null, this.#host.now());
     if (status !== null && this.#damaged !== null) return { ...status, ...this.#damaged.status };
     return status && this.#bootstrapping?.state === "abandoned" ? { ...status, isRemoved: true } : status;
   }
@@ -253,77 +256,3 @@ const isTombstone = ({ id, configuration }: Identity): boolean =>
 
 /** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
 const asRemoved = (boot: Boot): Boot => ({ ...boot, hardState: { ...boot.hardState, isRemoved: true } });
-
-/** Serves a request, and adds the node's splits to the answer. Any member refuses the slots of other shards at once, even in its sleep. */
-function serveIn(
-  member: Member,
-  request: MemberRequest,
-  timeoutMs: number,
-  mayForward: boolean,
-  give: (answer: Answer) => void,
-): () => void {
-  const { splits } = member;
-  const answer = (given: Answer): void =>
-    give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
-  if (!splits.hasMoved(request, splits.committedTo))
-    return member.request(request, timeoutMs, mayForward, answer);
-  answer({ kind: "failure", reason: "moved", leader: null });
-  return () => {};
-}
-
-/** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
-function statusOf(boot: Boot, member: Member | null, clock: number): Status {
-  const { identity, phase } = boot;
-  const state = member?.raft.state;
-  const { configuration, configurationIndex } = state ?? identity;
-  const { lastIndex, lastTerm, snapshot } = state ?? boot;
-  const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
-  // Spreads are slow, and the simulator asks for the status after every step.
-  const status: Status = {
-    identity,
-    phase,
-    clock,
-    role: state?.role.name ?? "follower",
-    format: newestFormat,
-    peers: member === null ? [] : peersOf(member),
-    configuration,
-    configurationIndex,
-    load: member?.load ?? { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
-    followsWriters: member?.placement.followsWriters ?? false,
-    handedOver: member?.placement.handedOver ?? null,
-    currentTerm: (state ?? boot.hardState).currentTerm,
-    leader: state?.leader ?? null,
-    commitIndex: state?.commitIndex ?? 0,
-    lastIndex,
-    lastTerm,
-    snapshotIndex: snapshot.index,
-    corruptEntries: member?.raft.corruptEntries ?? 0,
-    asleep: state !== undefined && state.sleepState !== null,
-    counters: { alarms, calls, rows },
-  };
-  const overload = member?.growth.overload ?? null;
-  const isRemoved = state?.isRemoved === true;
-  if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
-  const { splitPoints } = member.splits;
-  const split = member.splitter.status;
-  const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
-  return { ...status, splitPoints, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
-}
-
-/** Only a leader knows the state of its peers. */
-function peersOf(member: Member): readonly PeerStatus[] {
-  const { role, lastIndex, configuration } = member.raft.state;
-  if (role.name !== "leader") return [];
-  return membersOf(configuration).map((id) => {
-    const region = configuration.regions[id] ?? "";
-    const progress = role.peers.get(id);
-    const matchIndex = progress?.matchIndex ?? role.durableIndex;
-    const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
-    const mode = progress?.mode ?? null;
-    const part = partOf(configuration, id);
-    const caughtUp = part !== "learner" || role.catchUps.get(id)?.isDone === true;
-    const appendShare = member.placement.shareOf(id);
-    const lag = lastIndex - matchIndex;
-    return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
-  });
-}

@@ -1,6 +1,7 @@
 import type { Message } from "../core/raft/messages.ts";
 import type { Ready } from "../core/raft/ready.ts";
 import type { NodeId } from "../core/raft/types.ts";
+import type { NodeDeps } from "./host.ts";
 
 /** The answers that go back with one peer's call. */
 export interface MessageReply {
@@ -44,8 +45,11 @@ export class Outbox {
     }
   }
 
-  send(send: (to: NodeId, messages: readonly Message[]) => void): void {
-    for (const [to, messages] of this.#byPeer) send(to, messages);
+  send({ host, counters }: NodeDeps): void {
+    for (const [to, messages] of this.#byPeer) {
+      counters.sent(messages);
+      host.send(to, messages);
+    }
   }
 
   reply(): void {

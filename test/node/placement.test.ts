@@ -20,8 +20,12 @@ function setUp(
 ) {
   const cluster = new Cluster({ size: 3, regions, options: { sleepAfterMs } });
   const leader = cluster.elect(1);
-  const { now } = cluster.clock;
-  const placement = new Placement(leader.raft, { ...options, followWriters }, now);
+  const placement = new Placement({
+    raft: leader.raft,
+    options: { ...options, followWriters },
+    now: () => cluster.clock.now,
+    host: { now: () => 1_700_000_000_000 },
+  });
   /** So many windows in which appends enter near `near`; heartbeats are answered meanwhile. */
   const windows = (count: number, near: number | null): void => {
     for (let i = 0; i < count; i += 1) {
@@ -29,7 +33,7 @@ function setUp(
       cluster.pass(writers.windowMs);
     }
   };
-  const review = () => placement.review(cluster.clock.now, 1_700_000_000_000);
+  const review = () => placement.tick();
   return { cluster, leader, placement, windows, review };
 }
 

@@ -32,16 +32,16 @@ beforeEach(async () => {
 });
 
 /**
- * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next look for obsolete rows would end
- * that state, so from here on no node looks.
+ * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next check for obsolete rows would end
+ * that state, so from here on no node checks.
  */
 async function leadWithHalf(): Promise<void> {
   const { fleet, down } = nodes;
   await api.appendRecords("other", { data: "last" });
   fleet.until(() => Number(statusOf(1)?.snapshotIndex) > 40);
   fleet.pass(50);
-  const look = vi.spyOn(Compaction.prototype, "look").mockReturnValue();
-  onTestFinished(() => look.mockRestore());
+  const check = vi.spyOn(Compaction.prototype, "check").mockReturnValue();
+  onTestFinished(() => check.mockRestore());
   fleet.restart("main/3");
   down.clear();
   fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 20);

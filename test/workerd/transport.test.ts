@@ -3,7 +3,7 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/core/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
-import { ObjectHost, type ObjectParts } from "../../src/node/object/object-host.ts";
+import { type ObjectDeps, ObjectHost } from "../../src/node/object/object-host.ts";
 import {
   abortNode,
   askNode,
@@ -53,7 +53,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   const host = new ObjectHost({
     ...{ nodes: { idFromName: String, get }, bucket: null, counters: new ObjectCounters(Date.now) },
     ...{ messageTimeoutMs: 60_000, node: () => node, guard: (run: () => void) => run() },
-  } as unknown as ObjectParts);
+  } as unknown as ObjectDeps);
   const sendTo = async (...peers: readonly number[]): Promise<void> => {
     for (const peer of peers) {
       const { length } = outcomes;

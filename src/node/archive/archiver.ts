@@ -3,24 +3,17 @@ import { concat } from "../../core/log/bytes.ts";
 import { encodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
 import { holds, slotOfLog } from "../../core/log/slot.ts";
 import type { Span } from "../../core/log/sweep.ts";
-import { type Block, type LogEntry, type LogId, type Segment, toSeq } from "../../core/log/types.ts";
+import { type Block, type LogId, type Segment, toSeq } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
-import type { NodeParts, ObjectStore } from "../host.ts";
+import type { NodeDeps, ObjectStore } from "../host.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import { type Hints, Looks } from "../tasks/hints.ts";
+import { LogScan } from "../tasks/log-scan.ts";
+import type { BackgroundTask } from "../tasks/task.ts";
 
 /** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
 const spareBlocksMax = 8;
-
-/** What the archiver and the reclaimer need from their node. */
-export interface ArchiveParts extends NodeParts {
-  readonly store: ObjectStore;
-  /** Proposes an entry. False: the leader accepts no more. */
-  readonly propose: (entry: LogEntry) => boolean;
-}
 
 /** The batches of a segment that is due, and the slot of their log. */
 interface Due extends Span {
@@ -35,57 +28,58 @@ interface Draft extends Due {
   readonly pieces: Uint8Array[];
 }
 
+interface Hints {
+  /** The last name that was checked. */
+  readonly archiver?: string | null;
+  readonly archiverScanTo?: Index | null;
+}
+
 /**
  * Lets the leader move old records to the archive: one segment at a time, while all other work continues. A segment counts only
  * once its bytes were read back, and its entry is committed. No request waits for it.
  */
-export class Archiver {
-  readonly #parts: ArchiveParts;
-  readonly #options: ArchiveOptions;
+export class Archiver implements BackgroundTask {
+  readonly #deps: NodeDeps;
+  readonly #store: ObjectStore;
   /** The end of the pause after a failure. */
   #dueAt = 0;
-  #isBusy = false;
+  isBusy = false;
   /** Logs that have a segment due, in the order of their turns. */
   readonly #due = new Set<string>();
-  readonly #looks: Looks;
+  readonly #scan: LogScan;
   #lookAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
   /** The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment again. */
   #lastEntry = toIndex(0);
 
-  constructor(parts: ArchiveParts, options: ArchiveOptions, hints: Hints) {
-    this.#parts = parts;
-    this.#options = options;
-    this.#looks = new Looks(parts.storage, hints.archiverLookedTo);
+  constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
+    this.#deps = deps;
+    this.#store = store;
+    this.#scan = new LogScan(deps.storage, hints.archiverScanTo);
     this.#after = hints.archiver ?? null;
   }
 
-  /** The hints of a leader that falls asleep. Without them, each instance would check the same first logs. */
+  /** Without hints, each instance would check the same first logs. */
   sleep(): Hints {
-    return { archiver: this.#after, archiverLookedTo: this.#looks.sleep() };
-  }
-
-  /** Whether a segment is in flight. */
-  get isBusy(): boolean {
-    return this.#isBusy;
+    return { archiver: this.#after, archiverScanTo: this.#scan.sleep() };
   }
 
   /** Begins the next segment, if one is due. */
-  review(): void {
-    const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#parts.raft.state;
-    if (this.#isBusy || role.name !== "leader" || sleepState !== null) return;
-    if (this.#parts.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
+  tick(): void {
+    const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#deps.raft.state;
+    if (this.isBusy || role.name !== "leader" || sleepState !== null) return;
+    if (this.#deps.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
     const span = this.#next(upTo);
     if (span === null) return;
-    this.#isBusy = true;
+    this.isBusy = true;
     this.#gather({ ...span, term, upTo, blocks: [], pieces: [] });
   }
 
   /** The next batches to archive. Logs with many such batches take turns. */
   #next(upTo: Index): Due | null {
-    const view = this.#parts.storage.view(upTo);
-    if (this.#parts.now() >= this.#lookAt) this.#look(view, upTo);
+    const view = this.#deps.storage.view(upTo);
+    if (this.#deps.now() >= this.#lookAt) this.#look(view, upTo);
     for (const name of this.#due) {
       this.#due.delete(name);
       const span = this.#spanOf(name, view);
@@ -98,10 +92,10 @@ export class Archiver {
 
   /** Looks for logs with a segment due, some at a time. */
   #look(view: LogView, upTo: Index): void {
-    this.#lookAt = this.#parts.now() + this.#options.lookMs;
-    const { changed, turns } = this.#looks.next(upTo);
+    this.#lookAt = this.#deps.now() + this.#deps.options.archive.lookMs;
+    const { changed, turns } = this.#scan.next(upTo);
     const range = { prefix: "", after: this.#after, limit: turns, upTo };
-    const names = this.#parts.storage.names(range);
+    const names = this.#deps.storage.names(range);
     for (const name of [...changed.map((incarnation) => incarnation.name), ...names])
       if (this.#spanOf(name, view) !== null) this.#due.add(name);
     this.#after = names.length < turns ? null : (names.at(-1) ?? null);
@@ -109,10 +103,14 @@ export class Archiver {
 
   #spanOf(name: string, view: LogView): Due | null {
     const log = view.incarnation(name);
-    const { raft, splits } = this.#parts;
+    const { raft, splits } = this.#deps;
     if (log === null || log.deleted || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
-    const subject = { incarnation: log, tail: view.tail(log.id), view, now: this.#parts.host.now() };
-    const span = nextSegment(subject, this.#options.rule, this.#options.segmentBytes);
+    const subject = { incarnation: log, tail: view.tail(log.id), view, now: this.#deps.host.now() };
+    const span = nextSegment(
+      subject,
+      this.#deps.options.archive.rule,
+      this.#deps.options.archive.segmentBytes,
+    );
     return span && { ...span, slot: slotOfLog(log) };
   }
 
@@ -120,9 +118,9 @@ export class Archiver {
   #gather(draft: Draft): void {
     const { log, from, until, upTo, blocks, pieces } = draft;
     const next = blocks.at(-1)?.until ?? toSeq(from);
-    const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#options.blockBytes };
+    const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#deps.options.archive.blockBytes };
     const range = { log, from: next, until: toSeq(until), ...limits, upTo };
-    const entries = this.#parts.storage.batchEntries(range);
+    const entries = this.#deps.storage.batchEntries(range);
     const [first, last] = [entries[0], entries.at(-1)].map((entry) => entry && toStoredBatch(entry));
     // The log may have been trimmed meanwhile.
     if (first === undefined || last === undefined || first.start !== next) {
@@ -134,57 +132,56 @@ export class Archiver {
     pieces.push(piece);
     blocks.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
     // The span was measured by its records. Whole entries can be many times as large, and all of a segment is in memory.
-    const { segmentBytes, blockBytes } = this.#options;
+    const { segmentBytes, blockBytes } = this.#deps.options.archive;
     const isFull =
       blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + spareBlocksMax * blockBytes;
-    if (end < until && !isFull) this.#parts.host.after(0, () => this.#gather(draft));
+    if (end < until && !isFull) this.#deps.host.after(0, () => this.#gather(draft));
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }
 
   #write({ slot, log, from, until, term, upTo, blocks, pieces }: Draft): void {
-    const { storage, store } = this.#parts;
-    const bytes = storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
+    const bytes = this.#deps.storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = blocks.at(-1)?.timestamp ?? 0;
     const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, blocks };
-    store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
+    this.#store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
   }
 
   /** Reads the segment back, block by block. The object may come from an earlier attempt. */
   #verify(log: LogId, segment: Segment, at: number, offset: number): void {
     const block = segment.blocks[at];
     if (block === undefined) {
-      this.#parts.enter(() => this.#commit(log, segment));
+      this.#deps.enter(() => this.#commit(log, segment));
       return;
     }
-    this.#parts.store.get(nameOf(log, segment), offset, block.length, (bytes) => {
+    this.#store.get(nameOf(log, segment), offset, block.length, (bytes) => {
       if (bytes !== null && isIntactBlock(bytes, block))
         this.#verify(log, segment, at + 1, offset + block.length);
-      else this.#end(this.#options.retryMs);
+      else this.#end(this.#deps.options.archive.retryMs);
     });
   }
 
   /** A segment's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
   #commit(log: LogId, segment: Segment): void {
-    const { raft, storage, propose } = this.#parts;
+    const { raft, storage, propose } = this.#deps;
     const { role, currentTerm, lastIndex } = raft.state;
     this.#end(0);
     if (role.name !== "leader" || currentTerm !== segment.term) return;
-    const entry = archival(log, segment, storage.view(lastIndex), this.#parts.host.now());
+    const entry = archival(log, segment, storage.view(lastIndex), this.#deps.host.now());
     if (entry === null) return;
     // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepState !== null;
-    if (isAsleep) raft.wake(this.#parts.now());
+    if (isAsleep) raft.wake(this.#deps.now());
     if (!propose(entry)) {
-      this.#end(this.#options.retryMs);
+      this.#end(this.#deps.options.archive.retryMs);
       return;
     }
     this.#lastEntry = raft.state.lastIndex;
     // Only an accepted segment counts as work. Refusals can continue for as long as a member is absent.
-    if (!isAsleep) raft.wake(this.#parts.now());
+    if (!isAsleep) raft.wake(this.#deps.now());
   }
 
   #end(pauseMs: number): void {
-    this.#isBusy = false;
-    this.#dueAt = this.#parts.now() + pauseMs;
+    this.isBusy = false;
+    this.#dueAt = this.#deps.now() + pauseMs;
   }
 }

@@ -2,7 +2,7 @@ import type { After } from "../../protocol/transport/time.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** What a bucket needs from the object that uses it. */
-interface BucketParts {
+interface BucketDeps {
   readonly bucket: R2Bucket;
   /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
@@ -23,10 +23,10 @@ export class Bucket implements ObjectStore {
   failures = 0;
   /** When the last call failed, ms since the epoch. */
   #failedAt = Number.NEGATIVE_INFINITY;
-  readonly #parts: BucketParts;
+  readonly #deps: BucketDeps;
 
-  constructor(parts: BucketParts) {
-    this.#parts = parts;
+  constructor(deps: BucketDeps) {
+    this.#deps = deps;
   }
 
   /** Whether a call has failed within the last minute. */
@@ -35,13 +35,13 @@ export class Bucket implements ObjectStore {
   }
 
   put(name: string, bytes: Uint8Array, done: () => void): void {
-    const { bucket, prefix } = this.#parts;
+    const { bucket, prefix } = this.#deps;
     const onlyIf = new Headers({ "If-None-Match": "*" });
     this.#settle(bucket.put(prefix() + name, bytes, { onlyIf }), putTimeoutMs, done);
   }
 
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void {
-    const { bucket, prefix } = this.#parts;
+    const { bucket, prefix } = this.#deps;
     const read = async (): Promise<Uint8Array> => {
       const object = await bucket.get(prefix() + name, { range: { offset, length } });
       if (object === null) throw new Error(`the archive has no object ${prefix()}${name}`);
@@ -51,7 +51,7 @@ export class Bucket implements ObjectStore {
   }
 
   list(after: string, done: (names: readonly string[] | null) => void): void {
-    const { bucket, prefix } = this.#parts;
+    const { bucket, prefix } = this.#deps;
     const start = prefix();
     const read = async (): Promise<readonly string[]> => {
       const { objects } = await bucket.list({ prefix: start, startAfter: start + after });
@@ -61,14 +61,14 @@ export class Bucket implements ObjectStore {
   }
 
   remove(names: readonly string[], done: (isDone: boolean) => void): void {
-    const { bucket, prefix } = this.#parts;
+    const { bucket, prefix } = this.#deps;
     const removal = bucket.delete(names.map((name) => prefix() + name)).then(() => true);
     this.#settle(removal, timeoutMs, (isDone) => done(isDone === true));
   }
 
   /** Calls `done` once, with null if the call failed or took too long. */
   #settle<T>(call: Promise<T | null>, ms: number, done: (result: T | null) => void): void {
-    const { after, guard, until } = this.#parts;
+    const { after, guard, until } = this.#deps;
     let isOver = false;
     const settle = (result: T | null): void => {
       if (isOver) return;

@@ -3,9 +3,13 @@ import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
-import type { ArchiveOptions } from "../../protocol/platform/node-options.ts";
-import type { Hints } from "../tasks/hints.ts";
-import type { ArchiveParts } from "./archiver.ts";
+import type { NodeDeps, ObjectStore } from "../host.ts";
+import type { BackgroundTask } from "../tasks/task.ts";
+
+interface Hints {
+  /** The last entry that was checked for trims and deletions. */
+  readonly reclaimer?: Index | null;
+}
 
 /**
  * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol also
@@ -15,14 +19,14 @@ import type { ArchiveParts } from "./archiver.ts";
  * members must also have stored these entries. Then a salvage finds the same trims and deletions at any
  * member, and asks for no removed object.
  */
-export class Reclaimer {
-  readonly #parts: ArchiveParts;
-  readonly #options: Pick<ArchiveOptions, "retryMs" | "patrolMs">;
+export class Reclaimer implements BackgroundTask {
+  readonly #deps: NodeDeps;
+  readonly #store: ObjectStore;
   /** The object names at which scans will begin, because obsolete objects may follow them. */
   readonly #cursors = new Set<string>();
   /** Entries up to here were checked for trims and deletions. Null: this node was not the leader. */
   #seen: Index | null;
-  #isBusy = false;
+  isBusy = false;
   #dueAt = 0;
   /**
    * When the next patrol starts. A patrol costs a call, so the first one starts at a random time: most short-lived nodes skip
@@ -32,45 +36,40 @@ export class Reclaimer {
   /** Where the next patrol begins. Null: at a random location, because this instance may die before the end. */
   #patrol: string | null = null;
 
-  constructor(parts: ArchiveParts, options: Pick<ArchiveOptions, "retryMs" | "patrolMs">, hints: Hints) {
+  constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
     this.#seen = hints.reclaimer ?? null;
-    this.#parts = parts;
-    this.#options = options;
-    this.#patrolAt = parts.now() + parts.host.random() * options.patrolMs;
+    this.#deps = deps;
+    this.#store = store;
+    this.#patrolAt = deps.now() + deps.host.random() * deps.options.archive.patrolMs;
   }
 
-  /** The hints of a leader that falls asleep. If a member is absent, a deletion is noticed only when that member is back. */
+  /** If a member is absent, a deletion is noticed only when that member is back. */
   sleep(): Hints {
     return { reclaimer: this.#seen };
   }
 
-  /** Whether a scan of the archive is in progress. */
-  get isBusy(): boolean {
-    return this.#isBusy;
-  }
-
   /** Notices trims and deletions, and starts a scan if one is due. */
-  review(): void {
-    const { role, sleepState, commitIndex } = this.#parts.raft.state;
+  tick(): void {
+    const { role, sleepState, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader") this.#seen = null;
     if (role.name !== "leader" || sleepState !== null) return;
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     if (now >= this.#patrolAt) {
-      this.#patrolAt = now + this.#options.patrolMs;
-      const { from, until } = this.#parts.splits.slotsAt(commitIndex);
-      this.#patrol ??= folderOfSlot(from + Math.floor(this.#parts.host.random() * (until - from)));
+      this.#patrolAt = now + this.#deps.options.archive.patrolMs;
+      const { from, until } = this.#deps.splits.slotsAt(commitIndex);
+      this.#patrol ??= folderOfSlot(from + Math.floor(this.#deps.host.random() * (until - from)));
       this.#cursors.add(this.#patrol);
     }
-    if (!this.#isBusy && now >= this.#dueAt) this.#goOn();
+    if (!this.isBusy && now >= this.#dueAt) this.#goOn();
   }
 
   #notice(after: Index): void {
     const upTo = this.#heldByAll();
     if (upTo === null || upTo <= after) return;
     this.#seen = upTo;
-    const { storage, splits } = this.#parts;
+    const { storage, splits } = this.#deps;
     const view = storage.view(upTo);
     for (const log of storage.freed(after, upTo))
       for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#cursors.add(folder);
@@ -78,8 +77,8 @@ export class Reclaimer {
 
   #goOn(): void {
     const [cursor] = this.#cursors;
-    this.#isBusy = cursor !== undefined;
-    if (cursor !== undefined) this.#parts.store.list(cursor, (names) => this.#look(cursor, names));
+    this.isBusy = cursor !== undefined;
+    if (cursor !== undefined) this.#store.list(cursor, (names) => this.#look(cursor, names));
   }
 
   /** Removes the obsolete objects among the names after `cursor`, and continues if more may follow. */
@@ -97,18 +96,18 @@ export class Reclaimer {
       this.#goOn();
     };
     if (obsolete.length === 0) done();
-    else this.#parts.store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
+    else this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
   }
 
   /** Where a patrol goes on after an object's name. It begins again once it has passed the shard's slots. */
   #patrolAfter(last: string): string {
-    const { from, until } = this.#parts.splits.slotsAt(this.#parts.raft.state.commitIndex);
+    const { from, until } = this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
     const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
     return isWithin ? last : from === 0 ? "" : folderOfSlot(from);
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
-    const { storage, splits } = this.#parts;
+    const { storage, splits } = this.#deps;
     const index = this.#heldByAll();
     if (index === null) return [];
     const term = storage.term(index);
@@ -122,7 +121,7 @@ export class Reclaimer {
 
   /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */
   #heldByAll(): Index | null {
-    const { role, commitIndex, snapshot } = this.#parts.raft.state;
+    const { role, commitIndex, snapshot } = this.#deps.raft.state;
     if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
@@ -131,8 +130,8 @@ export class Reclaimer {
   }
 
   #pause(): void {
-    this.#isBusy = false;
-    this.#dueAt = this.#parts.now() + this.#options.retryMs;
+    this.isBusy = false;
+    this.#dueAt = this.#deps.now() + this.#deps.options.archive.retryMs;
   }
 }
 

@@ -255,7 +255,10 @@ export abstract class NodeObject extends DurableObject<NodeEnv> {
     return encodeMessages(replies);
   }
 
-  /** `signal` aborts if the client hangs up, or if the Worker has waited long enough. */
+  /**
+   * Every append and read from a Worker comes here, and goes on to `Node.request` in `../node.ts`. `signal` aborts if the client hangs
+   * up, or if the Worker has waited long enough.
+   */
   async #call(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
     const arrivedAt = Date.now();

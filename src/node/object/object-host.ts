@@ -24,7 +24,7 @@ import type { Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
 
 /** What the host needs from its object. */
-export interface ObjectParts {
+export interface ObjectDeps {
   readonly storage: Storage;
   readonly ballast: Ballast;
   readonly alarm: Alarm;
@@ -53,22 +53,22 @@ export class ObjectHost implements Host {
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
-  readonly #parts: ObjectParts;
+  readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
   #dispatcherLink: NotificationLink | null = null;
 
-  constructor(parts: ObjectParts) {
+  constructor(deps: ObjectDeps) {
     const clock = new Clock(() => this.now());
     this.#deadlines = new Deadlines(() => clock.now(), lingerMs);
-    this.storage = parts.storage;
-    this.ballast = parts.ballast;
-    this.archive = parts.bucket && this.#openBucket(parts.bucket, parts);
-    this.trace = parts.trace;
-    this.#parts = parts;
+    this.storage = deps.storage;
+    this.ballast = deps.ballast;
+    this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
+    this.trace = deps.trace;
+    this.#deps = deps;
   }
 
-  #openBucket(bucket: R2Bucket, { nodes, guard, counters }: ObjectParts): Bucket {
+  #openBucket(bucket: R2Bucket, { nodes, guard, counters }: ObjectDeps): Bucket {
     const prefix = (): string => archivePrefix(nodes, this.#shard());
     const { after } = this.#deadlines;
     return new Bucket({ bucket, prefix, after, guard, until: (work) => counters.until(work) });
@@ -83,7 +83,7 @@ export class ObjectHost implements Host {
   }
 
   send(to: NodeId, messages: readonly Message[]): void {
-    const { messageTimeoutMs, guard, node, counters } = this.#parts;
+    const { messageTimeoutMs, guard, node, counters } = this.#deps;
     const isKept = this.#links.has(to);
     const sentAt = this.now();
     counters.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
@@ -109,7 +109,7 @@ export class ObjectHost implements Host {
   }
 
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    const link = linkTo(this.#parts.nodes, to, this.#deadlines.after);
+    const link = linkTo(this.#deps.nodes, to, this.#deadlines.after);
     this.#ask(link, request, { timeoutMs, forwarded: false }, answer);
   }
 
@@ -119,7 +119,7 @@ export class ObjectHost implements Host {
     terms: Pick<NodeCall, "timeoutMs" | "forwarded">,
     answer: (answer: Answer | null) => void,
   ): void {
-    const { guard, counters } = this.#parts;
+    const { guard, counters } = this.#deps;
     counters.until(askNode(link, request, { ...terms, knownIndex: null })).then(
       (reply) => guard(() => answer(reply.answer)),
       () => guard(() => answer(null)),
@@ -127,7 +127,7 @@ export class ObjectHost implements Host {
   }
 
   updateBootstrapRecord(lastId: NodeId): void {
-    const { nodes, counters, node } = this.#parts;
+    const { nodes, counters, node } = this.#deps;
     const record = { shards: node().identity?.shards ?? 1, lastId };
     // Only the bootstrap record of a shard that was split off may be new. It then starts near this node.
     counters
@@ -136,7 +136,7 @@ export class ObjectHost implements Host {
   }
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
-    const { dispatchers, guard } = this.#parts;
+    const { dispatchers, guard } = this.#deps;
     this.#dispatcherLink ??= new NotificationLink(dispatchers, clusterNameOf(this.#shard()));
     this.#dispatcherLink.tell(names).then(
       () => guard(() => heard(true)),
@@ -145,7 +145,7 @@ export class ObjectHost implements Host {
   }
 
   sync(done: () => void): void {
-    const { sync, guard } = this.#parts;
+    const { sync, guard } = this.#deps;
     sync().then(
       () => guard(done),
       (error: unknown) =>
@@ -156,11 +156,11 @@ export class ObjectHost implements Host {
   }
 
   wakeAt(at: number): void {
-    this.#parts.alarm.ensure(at, this.now());
+    this.#deps.alarm.ensure(at, this.now());
   }
 
   after(ms: number, run: () => void): () => void {
-    return this.#deadlines.after(ms, () => this.#parts.guard(run));
+    return this.#deadlines.after(ms, () => this.#deps.guard(run));
   }
 
   /**
@@ -175,13 +175,13 @@ export class ObjectHost implements Host {
   }
 
   #linkTo(id: NodeId): NodeLink {
-    const { nodes, node } = this.#parts;
+    const { nodes, node } = this.#deps;
     const region = node().configuration?.regions[id] ?? "";
     return linkTo(nodes, { shard: this.#shard(), id, region }, this.#deadlines.after);
   }
 
   #shard(): string {
-    const { identity } = this.#parts.node();
+    const { identity } = this.#deps.node();
     if (identity === null) throw new Error("a node of no shard has no peers");
     return identity.shard;
   }

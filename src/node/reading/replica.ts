@@ -8,7 +8,7 @@ import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import { type BlocksMissing, Reading } from "../archive/reading.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
 import { isFault, type Storage } from "../storage/contract.ts";
 import { resultOf } from "./queries.ts";
@@ -29,7 +29,7 @@ export class Replica {
   readonly #cache: BlockCache;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor({ raft, storage, splits }: NodeParts, cache: BlockCache, limiter: RateLimiter) {
+  constructor({ raft, storage, splits }: NodeDeps, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
     this.#raft = raft;
     this.#storage = storage;

@@ -29,11 +29,11 @@ import type {
   UsagePart,
   UsageQuery,
 } from "../../protocol/transport/requests.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
 import type { Splits } from "../splits/splits.ts";
 import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import type { Count, Hints } from "../tasks/hints.ts";
+import type { BackgroundTask } from "../tasks/task.ts";
 import { payloadBytes } from "./load.ts";
 
 /** The most names that one step counts. Meanwhile the node does nothing else. */
@@ -54,12 +54,25 @@ const keyPrefixes = new Map([
   [SUBSCRIPTIONS_LOG, SUBSCRIPTION_PREFIX],
 ]);
 
+/** The usage of a prefix, as far as it is counted. */
+interface Count extends Record<keyof Usage, number> {
+  /** The last name that was counted. Null: all are counted. */
+  upTo: string | null;
+  /** The first entry that may have freed something after the count began. From that entry on, the true usage may be lower. */
+  freedAt: number;
+}
+
+interface Hints {
+  /** The usage of tenants, by prefix. */
+  readonly counts?: readonly (readonly [string, Count])[];
+}
+
 /**
  * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries that the leader
  * proposes, and counts again only before it would refuse an entry. So a count costs no write of its own, and a tenant without
  * limits costs nothing. The counts are right as long as this node leads: then only its own entries change a log.
  */
-export class Quotas {
+export class Quotas implements BackgroundTask {
   readonly #raft: Raft;
   readonly #storage: Storage;
   /** The logs as of the leader's last entry, committed or not. */
@@ -74,7 +87,7 @@ export class Quotas {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor({ raft, storage, splits }: NodeParts, view: LogView, limiter: RateLimiter, hints: Hints) {
+  constructor({ raft, storage, splits }: NodeDeps, view: LogView, limiter: RateLimiter, hints: Hints) {
     this.#splits = splits;
     this.#view = view;
     this.#raft = raft;
@@ -84,7 +97,6 @@ export class Quotas {
     this.#counts = new Map(hints.counts);
   }
 
-  /** The hints of a leader that falls asleep. */
   sleep(): Hints {
     this.#review();
     return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, hintedMax) };

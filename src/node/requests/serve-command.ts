@@ -19,8 +19,9 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
-import { awaitEntry, type Caller, confirm, failure, type MemberParts } from "./context.ts";
-import { type Expected, PendingRequest } from "./waiting.ts";
+import type { MemberDeps } from "../wiring.ts";
+import { awaitEntry, confirm, failure } from "./context.ts";
+import { type Caller, type Expected, PendingRequest } from "./waiting.ts";
 
 /** A caller, and its part of the outcome. */
 interface Recipient {
@@ -33,14 +34,14 @@ interface Recipient {
  * waiting appends. Returns the refusal or failure, if that is known at once.
  */
 export function serveCommand(
-  parts: MemberParts,
+  deps: MemberDeps,
   command: Command,
   { near, beganAt, slot }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
   pending: PendingRequest,
 ): Answer | null {
   const caller = { near: near ?? null, slot, quotas, pending };
-  const now = parts.host.now();
+  const now = deps.host.now();
   const began = beganAt ?? now;
   // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
   // So does one that creates its log: the appends coalesced with it may have no right to do that.
@@ -48,89 +49,89 @@ export function serveCommand(
     command.kind === "append" &&
     quotas.length === 0 &&
     canCoalesce(command) &&
-    !autoCreates(command, parts.logs) &&
-    !isOvertaken(command, parts.logs, now, began)
+    !autoCreates(command, deps.logs) &&
+    !isOvertaken(command, deps.logs, now, began)
   ) {
-    parts.coalescing.push({ command, caller });
+    deps.coalescing.push({ command, caller });
     return null;
   }
-  serveCoalesced(parts);
-  return serveAs(parts, command, [{ caller, of: (outcome) => outcome }], began);
+  serveCoalesced(deps);
+  return serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
 }
 
 /** Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each node. */
-export function serveCoalesced(parts: MemberParts): void {
-  if (parts.coalescing.length === 0) return;
-  for (const appends of groupsOf(parts.coalescing.splice(0))) {
+export function serveCoalesced(deps: MemberDeps): void {
+  if (deps.coalescing.length === 0) return;
+  for (const appends of groupsOf(deps.coalescing.splice(0))) {
     let next = 0;
     const recipients = appends.map(({ command: { count }, caller }): Recipient => {
       const offset = next;
       next += count;
       return { caller, of: (outcome) => partOf(outcome, offset, count) };
     });
-    serveAs(parts, coalesce(appends), recipients);
+    serveAs(deps, coalesce(appends), recipients);
   }
 }
 
 /** Decides a command on all entries so far. Some entries may be uncommitted, so the answer waits for their commit. */
 function serveAs(
-  parts: MemberParts,
+  deps: MemberDeps,
   command: Command,
   recipients: readonly Recipient[],
   beganAt?: number,
 ): Answer | null {
-  const { lastIndex } = parts.raft.state;
-  const home = { slots: parts.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
-  const decision = decide(command, parts.logs, parts.host.now(), beganAt, home);
-  if (decision.kind === "propose") return propose(parts, command.name, decision, recipients);
-  const lack =
-    decision.unwritten && lackOfRoom(parts, decision.unwritten, recipients[0]?.caller.quotas ?? []);
-  if (lack) return failAll(parts, lack, recipients);
+  const { lastIndex } = deps.raft.state;
+  const home = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
+  const decision = decide(command, deps.logs, deps.host.now(), beganAt, home);
+  if (decision.kind === "propose") return propose(deps, command.name, decision, recipients);
+  const lack = decision.unwritten && lackOfRoom(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
+  if (lack) return failAll(deps, lack, recipients);
   const answer = toAnswer(decision.outcome);
   for (const { pending } of recipients.map(({ caller }) => caller))
-    confirm(parts, lastIndex, pending, () => pending.answer(answer));
+    confirm(deps, lastIndex, pending, () => pending.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
 }
 
 /** Why the entry of a dry run would not fit; null: it would. */
-function lackOfRoom(parts: MemberParts, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
-  const fits = parts.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, parts.logs);
-  return parts.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
+function lackOfRoom(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
+  const fits = deps.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, deps.logs);
+  return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
 
+/** Appends an entry to the Raft log. The cycle in `../member.ts` replicates it, and `awaitEntry` in `context.ts` answers the callers. */
 function propose(
-  parts: MemberParts,
+  deps: MemberDeps,
   name: string,
   { entry, outcome }: Proposal,
   recipients: readonly Recipient[],
 ): Failure | null {
   const quotas = recipients[0]?.caller.quotas ?? [];
-  const limit = quotas.length === 0 ? null : parts.quotas.admit(quotas, entry, parts.now());
-  if (limit !== null) return failAll(parts, limit, recipients);
+  const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry, deps.now());
+  if (limit !== null) return failAll(deps, limit, recipients);
   const data = encodeLogEntry(entry);
-  const proposal = parts.storageLimit.takes(entry, data.byteLength, parts.logs)
-    ? parts.raft.propose(data, formatOf(entry))
+  const proposal = deps.storageLimit.takes(entry, data.byteLength, deps.logs)
+    ? deps.raft.propose(data, formatOf(entry))
     : "storage-full";
-  if (typeof proposal === "string") return failAll(parts, proposal, recipients);
+  if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   const { index, term } = proposal;
-  parts.quotas.proposed(name, entry);
-  parts.growth.wrote(recipients.length, () => ("state" in entry ? entry : parts.logs.incarnation(name)));
-  parts.write();
-  parts.logs.proposed(entry, index, term);
+  deps.quotas.proposed(name, entry);
+  deps.growth.wrote(recipients.length, () => ("state" in entry ? entry : deps.logs.incarnation(name)));
+  deps.write();
+  deps.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   if (entry.kind === "metadata" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
-    parts.notifier.metadataChanged(index, entry.value === null);
-  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) parts.notifier.marked(index);
+    deps.notifier.metadataChanged(index, entry.value === null);
+  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) deps.notifier.marked(index);
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
-    if (isAppend) parts.placement.appended(caller.near, parts.now());
-    awaitEntry(parts, index, term, toAnswer(of(whole)), caller.pending);
+    if (isAppend) deps.placement.appended(caller.near, deps.now());
+    awaitEntry(deps, index, term, toAnswer(of(whole)), caller.pending);
   }
   return null;
 }
 
-function failAll(parts: MemberParts, reason: FailureReason, recipients: readonly Recipient[]): Failure {
-  const failed = failure(parts, reason);
+function failAll(deps: MemberDeps, reason: FailureReason, recipients: readonly Recipient[]): Failure {
+  const failed = failure(deps, reason);
   for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
 }
@@ -142,7 +143,7 @@ const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
  * each command by then. Each step of a restore needs the earlier steps, so no step runs after a failed one.
  */
 export function serveCommands(
-  parts: MemberParts,
+  deps: MemberDeps,
   request: CommandsRequest,
   quotas: readonly Quota[],
   pending: PendingRequest,
@@ -159,7 +160,7 @@ export function serveCommands(
       left = lowered(left, 1, "the commands without an answer");
       if (left === 0) pending.answer(outcomes);
     };
-    return { command, one: new PendingRequest(give, () => failure(parts, "timeout")) };
+    return { command, one: new PendingRequest(give, () => failure(deps, "timeout")) };
   });
   pending.ifLate = () => {
     for (const { one } of each) one.answer(one.ifLate());
@@ -170,7 +171,7 @@ export function serveCommands(
   for (const { command, one } of each) {
     if (undone !== null) one.answer(undone);
     else {
-      const refusal = serveCommand(parts, command, request, quotas, one);
+      const refusal = serveCommand(deps, command, request, quotas, one);
       if (command.kind === "restore") undone = refusal;
     }
   }

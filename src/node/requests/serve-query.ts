@@ -10,15 +10,8 @@ import type {
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
-import {
-  awaitTurn,
-  confirm,
-  failure,
-  forward,
-  type MemberParts,
-  type MemberRequest,
-  type ServeContext,
-} from "./context.ts";
+import type { MemberDeps } from "../wiring.ts";
+import { awaitTurn, confirm, failure, forward, type MemberRequest, type ServeContext } from "./context.ts";
 import type { PendingRequest } from "./waiting.ts";
 
 type Asked = RequestHeader & QueryRequest;
@@ -35,26 +28,26 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
 }
 
 /** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
-export function serveQuery(parts: MemberParts, request: Asked, context: ServeContext): void {
-  const answerFrom = (index: Index): void => answerQuery(parts, request, index, context.pending);
+export function serveQuery(deps: MemberDeps, request: Asked, context: ServeContext): void {
+  const answerFrom = (index: Index): void => answerQuery(deps, request, index, context.pending);
   // An anonymous reader must not make the owner pay for rows.
-  const mayWrite = parts.writesForReads && !("onlyPublic" in request.query);
+  const mayWrite = deps.options.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
     // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
     // entry after the snapshot, because compaction leaves the last entries.
-    answerFrom(toIndex(Math.max(parts.raft.state.snapshot.index + 1, request.minIndex)));
-  } else if (parts.raft.state.role.name === "leader") {
-    confirm(parts, toIndex(0), context.pending, answerFrom, null, mayWrite);
+    answerFrom(toIndex(Math.max(deps.raft.state.snapshot.index + 1, request.minIndex)));
+  } else if (deps.raft.state.role.name === "leader") {
+    confirm(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
   } else {
     const answer = (given: Answer): void => {
       // Another leader has replaced the entry that was to confirm the read.
       const isSuperseded = given.kind === "failure" && given.reason === "superseded";
       if (given.kind === "read-index") answerFrom(given.index);
-      else context.pending.answer(isSuperseded ? failure(parts, "not-leader") : given);
+      else context.pending.answer(isSuperseded ? failure(deps, "not-leader") : given);
     };
-    const { id, currentTerm: term } = parts.raft.state;
+    const { id, currentTerm: term } = deps.raft.state;
     // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
-    parts.storage.assertCurrent();
+    deps.storage.assertCurrent();
     const { query: _, consistency: _c, minIndex: _i, ...header } = request;
     const asked = {
       ...header,
@@ -62,7 +55,7 @@ export function serveQuery(parts: MemberParts, request: Asked, context: ServeCon
       asker: { id, term },
       ...(mayWrite && { mayWrite }),
     } as const;
-    forward(parts, asked, context, { answer });
+    forward(deps, asked, context, { answer });
   }
 }
 
@@ -71,7 +64,7 @@ export function serveQuery(parts: MemberParts, request: Asked, context: ServeCon
  * checks again.
  */
 function answerQuery(
-  parts: MemberParts,
+  deps: MemberDeps,
   request: Asked,
   index: Index,
   pending: PendingRequest,
@@ -79,40 +72,40 @@ function answerQuery(
 ): void {
   if (pending.isAnswered) return;
   const { tenant = "" } = request;
-  const { commitIndex, snapshot } = parts.raft.state;
+  const { commitIndex, snapshot } = deps.raft.state;
   const enough = toIndex(Math.max(index, snapshot.readableIndex));
   if (enough > commitIndex)
     pending.atEnd(
-      parts.waiting.commits.add({ index: enough, run: () => answerQuery(parts, request, index, pending) }),
+      deps.waiting.commits.add({ index: enough, run: () => answerQuery(deps, request, index, pending) }),
     );
-  else if (hasTurn || !parts.limiter.mustWait(tenant)) answerNow(parts, request, pending);
-  else awaitTurn(parts, tenant, pending, () => answerQuery(parts, request, index, pending, true));
+  else if (hasTurn || !deps.limiter.mustWait(tenant)) answerNow(deps, request, pending);
+  else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));
 }
 
-function answerNow(parts: MemberParts, request: Asked, pending: PendingRequest): void {
+function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): void {
   const { query, tenant = "" } = request;
-  parts.limiter.charge(tenant, costMs.request);
-  const index = parts.raft.state.commitIndex;
+  deps.limiter.charge(tenant, costMs.request);
+  const index = deps.raft.state.commitIndex;
   // The shard is checked as of the same index as the rows: a split may have come while the read waited.
-  if (parts.splits.hasMoved(request, index)) {
-    pending.answer(failure(parts, "moved"));
+  if (deps.splits.hasMoved(request, index)) {
+    pending.answer(failure(deps, "moved"));
     return;
   }
-  const result = parts.replica.result(query, index);
+  const result = deps.replica.result(query, index);
   if (result instanceof BlocksMissing) {
-    awaitBlocks(parts, request, result, pending);
+    awaitBlocks(deps, request, result, pending);
     return;
   }
   if (result === null) {
-    pending.answer(failure(parts, "unreadable"));
+    pending.answer(failure(deps, "unreadable"));
     return;
   }
-  parts.limiter.charge(tenant, resultCostMs(result));
+  deps.limiter.charge(tenant, resultCostMs(result));
   const marked =
-    result.kind === "page" && isCrowded(parts, result) ? { ...result, isCrowded: true as const } : result;
+    result.kind === "page" && isCrowded(deps, result) ? { ...result, isCrowded: true as const } : result;
   const answer: Answer = { kind: "result", result: marked, index };
   if (query.kind === "page" && result.kind === "page" && mayWait(query, result)) {
-    awaitTail(parts, request, query, result, pending, answer);
+    awaitTail(deps, request, query, result, pending, answer);
   } else {
     pending.answer(answer);
   }
@@ -121,24 +114,24 @@ function answerNow(parts: MemberParts, request: Asked, pending: PendingRequest):
 /** With this many followers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
 export const CROWD = 1_000;
 
-function isCrowded({ replica, waiting: { tails } }: MemberParts, { log }: Page): boolean {
+function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: Page): boolean {
   const room = CROWD - replica.readersOf(log);
   return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
 }
 
 /** Fetches the missing blocks of segments, and then reads again. */
 function awaitBlocks(
-  parts: MemberParts,
+  deps: MemberDeps,
   request: Asked,
   missing: BlocksMissing,
   pending: PendingRequest,
 ): void {
-  pending.ifLate = () => failure(parts, "archive-unavailable");
-  parts.replica.fetch(missing, {
+  pending.ifLate = () => failure(deps, "archive-unavailable");
+  deps.replica.fetch(missing, {
     tenant: request.tenant ?? "",
     isWaiting: () => !pending.isAnswered,
     done: (isThere, hasPaid) => {
-      if (isThere) answerQuery(parts, request, toIndex(0), pending, hasPaid);
+      if (isThere) answerQuery(deps, request, toIndex(0), pending, hasPaid);
       else pending.answer(pending.ifLate());
     },
   });
@@ -155,7 +148,7 @@ function mayWait({ from, waitMs }: PageQuery, page: Page): boolean {
  * Only the first wait sets the timer.
  */
 function awaitTail(
-  parts: MemberParts,
+  deps: MemberDeps,
   request: Asked,
   query: PageQuery,
   page: Page,
@@ -166,8 +159,8 @@ function awaitTail(
   const again = { ...request, query: { ...query, from, waitMs: Number.POSITIVE_INFINITY } };
   pending.ifLate = () => empty;
   pending.atEnd(
-    parts.waiting.tails.add({ log: page.log, run: () => answerQuery(parts, again, toIndex(0), pending) }),
+    deps.waiting.tails.add({ log: page.log, run: () => answerQuery(deps, again, toIndex(0), pending) }),
   );
   if (Number.isFinite(query.waitMs))
-    pending.atEnd(parts.host.after(query.waitMs, () => pending.answer(pending.ifLate())));
+    pending.atEnd(deps.host.after(query.waitMs, () => pending.answer(pending.ifLate())));
 }

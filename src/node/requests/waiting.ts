@@ -1,11 +1,11 @@
-import type { LogId } from "../../core/log/types.ts";
+import type { Quota } from "../../core/log/metadata.ts";
+import type { AppendCommand, LogId } from "../../core/log/types.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { ConfirmedRead } from "../../core/raft/ready.ts";
 import { type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
-import type { NodeParts } from "../host.ts";
-import type { NodeCounters } from "../measures.ts";
+import type { NodeDeps } from "../host.ts";
 import type { Load } from "./load.ts";
 
 /** A request waits until this index is committed. */
@@ -32,7 +32,7 @@ type ReadWait = (index: Index | null) => void;
 
 /** Everything that waits in one node: for a confirmed read, a commit, or a change of a log. It is kept only in memory. */
 export class Waiting {
-  readonly #parts: NodeParts;
+  readonly #deps: NodeDeps;
   /** Writes that wait for their own entries. */
   readonly entries = new Waits<CommitWait>();
   /** Reads that wait for the index that they must see. */
@@ -43,8 +43,8 @@ export class Waiting {
   /** The commit index up to which waits for changed logs were notified. */
   #toldCommit: Index = toIndex(0);
 
-  constructor(parts: NodeParts) {
-    this.#parts = parts;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
   }
 
   forRead(context: number, wait: ReadWait): void {
@@ -62,14 +62,19 @@ export class Waiting {
     return this.#reads.size;
   }
 
-  /** Ends the waits that are over. Called after a cycle, with the reads that it confirmed. */
+  /**
+   * Ends the waits that are over. Called after a cycle, with the reads that it confirmed.
+   *
+   * A deposed leader fails its reads at once. Its writes wait on, because the next leader may still commit their entries.
+   * `awaitEntry` in `context.ts` chooses their answers.
+   */
   settle(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) {
       const wait = this.#reads.get(context);
       this.#reads.delete(context);
       wait?.(index);
     }
-    const { role, commitIndex } = this.#parts.raft.state;
+    const { role, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader") this.#loseReads();
     this.entries.end(({ index }) => index <= commitIndex);
     this.commits.end(({ index }) => index <= commitIndex);
@@ -78,7 +83,7 @@ export class Waiting {
   }
 
   #answerEarly(wait: FollowerWait): void {
-    const { raft } = this.#parts;
+    const { raft } = this.#deps;
     const expected = wait.pending.ifCommitted();
     if (expected?.term !== raft.state.currentTerm) return;
     const { index, answer } = expected;
@@ -98,12 +103,12 @@ export class Waiting {
   /** Lets requests read again if their log has changed. A snapshot or a split may have changed any log. */
   #tellTails(commitIndex: Index): void {
     const told = this.#toldCommit;
-    const { snapshot } = this.#parts.raft.state;
+    const { snapshot } = this.#deps.raft.state;
     if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
     this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
     if (this.tails.size === 0) return;
-    const isAny = told < snapshot.index || this.#parts.splits.changeIn(told, commitIndex);
-    const logs = isAny ? null : this.#parts.storage.touched(told, commitIndex);
+    const isAny = told < snapshot.index || this.#deps.splits.changeIn(told, commitIndex);
+    const logs = isAny ? null : this.#deps.storage.touched(told, commitIndex);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }
@@ -175,10 +180,26 @@ export class PendingRequest {
   }
 }
 
-interface Parts extends NodeParts {
+/** An append that waits for others, to share an entry with them. */
+export interface CoalescingAppend {
+  readonly command: AppendCommand;
+  readonly caller: Caller;
+}
+
+/** The request that a command came with. */
+export interface Caller {
+  /** The member nearest to the request's client. Null: not known. */
+  readonly near: NodeId | null;
+  /** See `RequestHeader`. */
+  readonly slot: number | undefined;
+  /** The limits of its tenant. */
+  readonly quotas: readonly Quota[];
+  readonly pending: PendingRequest;
+}
+
+interface Deps extends NodeDeps {
   readonly load: Load;
   readonly waiting: Waiting;
-  readonly counters: NodeCounters;
 }
 
 /**
@@ -188,22 +209,19 @@ interface Parts extends NodeParts {
  * of the commit.
  */
 export class Readers {
-  readonly #parts: Parts;
-  /** How long the leader may take to answer, ms. */
-  readonly #timeoutMs: number;
+  readonly #deps: Deps;
   /** Whether live readers follow logs here. */
   #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
   #isTold = false;
 
-  constructor(parts: Parts, timeoutMs: number) {
-    this.#parts = parts;
-    this.#timeoutMs = timeoutMs;
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
 
   /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
   report(messages: readonly Message[]): void {
-    const { raft, load, waiting, splits } = this.#parts;
+    const { raft, load, waiting, splits } = this.#deps;
     // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are away until then.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
@@ -219,17 +237,17 @@ export class Readers {
 
   /** Call this after each cycle. */
   review(): void {
-    const { raft, host, counters } = this.#parts;
+    const { raft, host, counters, options } = this.#deps;
     const { leader, id } = raft.state;
     if (this.#isTold || leader === null || leader === id || !this.#isKeptWaiting()) return;
     this.#isTold = true;
     counters.calls += 1;
-    host.forward(leader, { kind: "read-index" }, this.#timeoutMs, () => {});
+    host.forward(leader, { kind: "read-index" }, options.electionTimeoutMs, () => {});
   }
 
   /** Whether readers wait here for an entry that the leader may have committed already. */
   #isKeptWaiting(): boolean {
-    const { raft, waiting } = this.#parts;
+    const { raft, waiting } = this.#deps;
     const { sleepState, lastIndex, commitIndex } = raft.state;
     if (sleepState !== null) return false;
     return (

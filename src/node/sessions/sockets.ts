@@ -45,7 +45,7 @@ const expiryStepMs = 10_000;
 const askTimeoutMs = 10_000;
 
 /** What the sockets need from their object. */
-interface SocketParts {
+interface SocketDeps {
   readonly state: DurableObjectState;
   readonly env: Pick<Env, "CLUSTER">;
   readonly node: Node;
@@ -62,7 +62,7 @@ export class Sockets implements SocketHandler, SessionNode {
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
   readonly room = new PermitPool(charactersMax);
   readonly unread: Unread<WebSocket>;
-  readonly #parts: SocketParts;
+  readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
    * The tenant of each socket. A socket that this node has closed counts towards its tenant's limit until the client closes it
@@ -73,9 +73,9 @@ export class Sockets implements SocketHandler, SessionNode {
   /** When the first token expires, ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
-  constructor(parts: SocketParts) {
-    const { state, env, node, host, fanOutOptions } = parts;
-    this.#parts = parts;
+  constructor(deps: SocketDeps) {
+    const { state, env, node, host, fanOutOptions } = deps;
+    this.#deps = deps;
     this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
@@ -94,31 +94,31 @@ export class Sockets implements SocketHandler, SessionNode {
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
       const answer = (given: Answer): void => resolve(answerTo(request, given));
-      this.guard(() => this.#parts.node.request(request, askTimeoutMs, true, answer));
+      this.guard(() => this.#deps.node.request(request, askTimeoutMs, true, answer));
     });
 
   readonly pause = (ms: number): Promise<void> =>
     new Promise((resolve) => {
-      this.#parts.host.after(ms, resolve);
+      this.#deps.host.after(ms, resolve);
     });
 
-  readonly now = (): number => this.#parts.host.now();
+  readonly now = (): number => this.#deps.host.now();
 
   get firstSlot(): number {
-    return this.#parts.node.replica?.slots.from ?? 0;
+    return this.#deps.node.replica?.slots.from ?? 0;
   }
 
   log(line: object): void {
-    console.log(JSON.stringify({ ...line, node: this.#parts.state.id.name }));
+    console.log(JSON.stringify({ ...line, node: this.#deps.state.id.name }));
   }
 
   guard(run: () => void): void {
-    this.#parts.guard(run);
+    this.#deps.guard(run);
   }
 
   open(request: Request): Response {
     const opening = decodeOpening(new URL(request.url).searchParams.get("opening") ?? "");
-    const { replica } = this.#parts.node;
+    const { replica } = this.#deps.node;
     if (replica === null || replica.isOut) return new Response("no member", { status: 404 });
     const { tenant = "" } = opening;
     const hasRoom = this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
@@ -138,14 +138,14 @@ export class Sockets implements SocketHandler, SessionNode {
 
   /** Charges work that can't wait for its turn. False: the tenant is too far beyond its quota, and the work must not be done. */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
-    const limiter = this.#parts.node.replica?.limiter;
+    const limiter = this.#deps.node.replica?.limiter;
     if (limiter !== undefined && limiter.debtMs(tenant) > debtMs) return false;
     this.charge(tenant, ms);
     return true;
   }
 
   charge(tenant: string, ms: number): void {
-    this.#parts.node.replica?.limiter.charge(tenant, ms);
+    this.#deps.node.replica?.limiter.charge(tenant, ms);
   }
 
   get watches(): number {
@@ -166,15 +166,15 @@ export class Sockets implements SocketHandler, SessionNode {
   }
 
   settled(): void {
-    if (this.#sessions.size > 0 && (this.#parts.node.replica?.isOut ?? true)) this.#closeAll();
+    if (this.#sessions.size > 0 && (this.#deps.node.replica?.isOut ?? true)) this.#closeAll();
     this.#endExpired();
     this.fanOut.settled();
-    this.#parts.node.followed(this.fanOut.hasReaders);
+    this.#deps.node.followed(this.fanOut.hasReaders);
   }
 
   #accept({ protocol, position, ...fixed }: SocketOpening): Response {
     const { 0: client, 1: socket } = new WebSocketPair();
-    const { state } = this.#parts;
+    const { state } = this.#deps;
     state.acceptWebSocket(socket);
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(pingText, pongText));
     const readers = position === null ? [] : [{ id: ONLY_READER, ...position }];
@@ -213,7 +213,7 @@ export class Sockets implements SocketHandler, SessionNode {
       this.#firstExpiresAt = times.reduce((first, at) => Math.min(first, at), Number.POSITIVE_INFINITY);
     }
     if (this.#firstExpiresAt < Number.POSITIVE_INFINITY)
-      this.#parts.host.wakeAt(Math.ceil(this.#firstExpiresAt / expiryStepMs) * expiryStepMs);
+      this.#deps.host.wakeAt(Math.ceil(this.#firstExpiresAt / expiryStepMs) * expiryStepMs);
   }
 
   /** A removed node learns of no more commits, so its clients must continue at another node. */

@@ -1,12 +1,12 @@
 import { holds, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import { NEVER } from "../../core/log/splits.ts";
 import type { Incarnation, LogView } from "../../core/log/view.ts";
-import type { SplitOptions } from "../../protocol/platform/node-options.ts";
 import type { Overload } from "../../protocol/transport/status.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
 import type { LogHead } from "../storage/contract.ts";
-import type { Hints } from "../tasks/hints.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
+import type { BackgroundTask } from "../tasks/task.ts";
+import type { Splitter } from "./splitter.ts";
 
 /** The load must be over its threshold in this many windows in a row. */
 const windows = 6;
@@ -24,13 +24,18 @@ type Halves = [number, number];
 
 const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > shareMin * (lower + upper);
 
+interface Hints {
+  /** Since when the storage is over its threshold, and its size when a split would not have helped. */
+  readonly large?: readonly [number, number];
+}
+
 /**
  * Decides at the leader when its shard needs a split: load or storage is over its threshold for minutes, and both halves have a good
  * part of it. The leader counts writes, because its clock stands still while it works.
  */
-export class Growth {
-  readonly #parts: NodeParts;
-  readonly #options: SplitOptions;
+export class Growth implements BackgroundTask {
+  readonly #deps: NodeDeps;
+  readonly #splitter: Splitter;
   readonly #limit: StorageLimit;
   /** The writes of the present window. They are told apart by their halves only if the window before was over the threshold. */
   #writes = 0;
@@ -46,15 +51,15 @@ export class Growth {
   #unevenBytes: number;
   #weighing: { readonly halves: Halves; after: string | null } | null = null;
 
-  constructor(parts: NodeParts, options: SplitOptions, limit: StorageLimit, hints: Hints) {
-    this.#parts = parts;
-    this.#options = options;
+  constructor(deps: NodeDeps, limit: StorageLimit, splitter: Splitter, hints: Hints) {
+    this.#deps = deps;
+    this.#splitter = splitter;
     this.#limit = limit;
-    this.#windowAt = parts.now();
+    this.#windowAt = deps.now();
     [this.#largeSince, this.#unevenBytes] = hints.large ?? [null, 0];
   }
 
-  /** The hints of a leader that falls asleep. Without them, each instance would weigh all logs again. */
+  /** Without hints, each instance would weigh all logs again. */
   sleep(): Hints {
     return this.#largeSince === null ? {} : { large: [this.#largeSince, this.#unevenBytes] };
   }
@@ -66,11 +71,12 @@ export class Growth {
 
   /** Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on its way. */
   get overload(): Overload | null {
-    const { role, sleepState } = this.#parts.raft.state;
+    const { role, sleepState } = this.#deps.raft.state;
     const isHot = this.#hotWindows >= windows && sleepState === null;
     if (role.name !== "leader" || !(isHot || this.#isLarge)) return null;
     const threshold = isHot ? "load" : "storage";
-    if (!maySplit(this.#slots, this.#options.shardsMax)) return { threshold, reason: "shards-max" };
+    if (!maySplit(this.#slots, this.#deps.options.split.shardsMax))
+      return { threshold, reason: "shards-max" };
     const isUneven = isHot ? this.#evenWindows === 0 : this.#unevenBytes > 0;
     return isUneven ? { threshold, reason: "uneven" } : null;
   }
@@ -82,10 +88,16 @@ export class Growth {
     if (incarnation !== null) this.#halves[this.#halfOf(incarnation)] += count;
   }
 
-  /** Called with the background tasks. Returns whether the shard should split now. */
-  review(): boolean {
-    const { raft, splits, host } = this.#parts;
-    const { shardsMax, afterMs } = this.#options;
+  tick(): void {
+    if (!this.#shouldSplit() || typeof this.#splitter.plan() !== "string") return;
+    // The split was refused. The times over a threshold start anew, so that the next attempt does not come at once.
+    this.#evenWindows = Math.min(1, this.#evenWindows);
+    this.#largeSince = null;
+  }
+
+  #shouldSplit(): boolean {
+    const { raft, splits, host } = this.#deps;
+    const { shardsMax, afterMs } = this.#deps.options.split;
     if (shardsMax === 1 || raft.state.sleepState !== null) return false;
     this.#endWindow();
     const isOverHalf =
@@ -103,18 +115,15 @@ export class Growth {
     return mayBegin && (this.#evenWindows >= windows || (isUnweighed && this.#weigh()));
   }
 
-  /** A split was due and was refused. The times over a threshold start anew, so that the next attempt does not come at once. */
-  refused(): void {
-    this.#evenWindows = Math.min(1, this.#evenWindows);
-    this.#largeSince = null;
-  }
-
   get #slots(): Slots {
-    return this.#parts.splits.slotsAt(this.#parts.raft.state.lastIndex);
+    return this.#deps.splits.slotsAt(this.#deps.raft.state.lastIndex);
   }
 
   get #isLarge(): boolean {
-    return this.#largeSince !== null && this.#parts.host.now() - this.#largeSince >= this.#options.afterMs;
+    return (
+      this.#largeSince !== null &&
+      this.#deps.host.now() - this.#largeSince >= this.#deps.options.split.afterMs
+    );
   }
 
   #halfOf(incarnation: Pick<Incarnation, "name" | "state">): 0 | 1 {
@@ -122,10 +131,10 @@ export class Growth {
   }
 
   #endWindow(): void {
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     const ms = now - this.#windowAt;
-    if (ms < this.#options.afterMs / windows) return;
-    const isHot = (this.#writes * 1_000) / ms > this.#options.writesPerSecond;
+    if (ms < this.#deps.options.split.afterMs / windows) return;
+    const isHot = (this.#writes * 1_000) / ms > this.#deps.options.split.writesPerSecond;
     // The halves of the first hot window are not known, so only the later ones decide.
     const mayBeEven = this.#hotWindows === 0 || isEven(this.#halves);
     this.#hotWindows = isHot ? this.#hotWindows + 1 : 0;
@@ -137,7 +146,7 @@ export class Growth {
 
   /** Weighs some more logs. True: all are weighed, and a split would help. */
   #weigh(): boolean {
-    const { raft, storage } = this.#parts;
+    const { raft, storage } = this.#deps;
     const upTo = raft.state.lastIndex;
     this.#weighing ??= { halves: [0, 0], after: null };
     const { halves, after } = this.#weighing;

@@ -4,24 +4,17 @@ import { SHARDS_LOG } from "../../core/log/limits.ts";
 import { clusterNameOf, holds, maySplit, middleOf, shardNameAt, shardsMax } from "../../core/log/slot.ts";
 import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../core/log/splits.ts";
 import { createCommand } from "../../core/log/state.ts";
-import type { Command, LogEntry } from "../../core/log/types.ts";
-import { bootstrapIdentity, type Identity, isJoint, votersIn } from "../../core/raft/configuration.ts";
+import type { Command } from "../../core/log/types.ts";
+import { bootstrapIdentity, isJoint, votersIn } from "../../core/raft/configuration.ts";
 import type { Leader } from "../../core/raft/state.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
+import type { BackgroundTask } from "../tasks/task.ts";
 
 /** The most logs that one step of the clearing looks at. */
 const clearedMax = 100;
-
-/** What the splitter needs from its node. */
-interface SplitterParts extends NodeParts {
-  readonly identity: Identity;
-  /** Proposes an entry. False: the leader accepts no more. */
-  readonly propose: (entry: LogEntry) => boolean;
-}
 
 /** What the leader knows of a node of the new shard. Times are on the clock of consensus. */
 interface Contact {
@@ -46,9 +39,8 @@ const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.sta
  * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at last deletes the logs
  * of the other shard. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
  */
-export class Splitter {
-  readonly #parts: SplitterParts;
-  readonly #options: NodeOptions;
+export class Splitter implements BackgroundTask {
+  readonly #deps: NodeDeps;
   /** The term, the split and the step that the fields below are for. */
   #task = "";
   #contacts: readonly Contact[] = [];
@@ -59,19 +51,18 @@ export class Splitter {
   #clearedTo: string | null = null;
   #clearedIndex = 0;
 
-  constructor(parts: SplitterParts, options: NodeOptions) {
-    this.#parts = parts;
-    this.#options = options;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
   }
 
   /** Whether a split is in progress, so that the shard must stay awake. */
   get isBusy(): boolean {
-    return this.#open !== null || this.#parts.splits.uncleared !== null;
+    return this.#open !== null || this.#deps.splits.uncleared !== null;
   }
 
   /** The split that is in progress, as this node knows it. Only a leader knows which nodes the split waits for. */
   get status(): SplitStatus | null {
-    const { splits } = this.#parts;
+    const { splits } = this.#deps;
     const split = this.#open ?? splits.uncleared;
     if (split === null) return null;
     const { at, regions, steps, timestamp: since } = split;
@@ -84,12 +75,12 @@ export class Splitter {
   }
 
   get #open(): Split | null {
-    return this.#parts.splits.openAt(this.#parts.raft.state.lastIndex);
+    return this.#deps.splits.openAt(this.#deps.raft.state.lastIndex);
   }
 
   /** Lets a leader that is awake plan a split. Returns the first slot of the new shard, or why nothing was planned. */
   plan(): number | SplitRefusal | "not-leader" {
-    const { raft, splits } = this.#parts;
+    const { raft, splits } = this.#deps;
     const { role, lastIndex, configuration } = raft.state;
     if (role.name !== "leader") return "not-leader";
     if (this.isBusy) return "split-in-progress";
@@ -112,7 +103,7 @@ export class Splitter {
 
   /** Lets a leader that is awake cancel a split, unless its log has the step `split`. From that step on, a split only goes forward. */
   cancel(at: number): number | SplitRefusal | "not-leader" {
-    const { raft, splits } = this.#parts;
+    const { raft, splits } = this.#deps;
     const { role, commitIndex } = raft.state;
     // Otherwise an earlier leader's step `split` may still be committed, and this node's log would deny it to a salvage.
     if (role.name !== "leader" || commitIndex < role.termStart) return "not-leader";
@@ -124,7 +115,7 @@ export class Splitter {
 
   /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
   review(isAlarm: boolean): void {
-    const { raft, splits, now } = this.#parts;
+    const { raft, splits, now } = this.#deps;
     const { role, sleepState, commitIndex } = raft.state;
     // A shard that was initialized asleep has logs to clear. Its alarm wakes it for that.
     if (role.name !== "leader" || (sleepState !== null && !isAlarm) || !this.isBusy) return;
@@ -140,13 +131,13 @@ export class Splitter {
   }
 
   #taskOf(split: Split): string {
-    return `${this.#parts.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
+    return `${this.#deps.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
   }
 
   /** Forgets what was known for an earlier term or step. False: it is still the same one. */
   #begin(split: Split): boolean {
     if (this.#task === this.#taskOf(split)) return false;
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     this.#task = this.#taskOf(split);
     this.#contacts = split.regions.map((_, at) => unknownContact(at + 1, now));
     this.#added = [];
@@ -160,7 +151,7 @@ export class Splitter {
   #advance(split: Split, leader: Leader): boolean {
     const step = this.#nextStep(split, leader);
     if (step !== "split") return step !== null && this.#write(split.at, step);
-    const first = Math.max(0, split.voters.indexOf(this.#parts.raft.state.id)) + 1;
+    const first = Math.max(0, split.voters.indexOf(this.#deps.raft.state.id)) + 1;
     return this.#write(split.at, step, encodeStep(first));
   }
 
@@ -169,7 +160,7 @@ export class Splitter {
     if (split.steps.split !== NEVER)
       return contacts.every((contact) => this.#isBootstrapped(contact)) ? "released" : null;
     // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
-    if (!split.voters.includes(this.#parts.raft.state.id)) return "cancelled";
+    if (!split.voters.includes(this.#deps.raft.state.id)) return "cancelled";
     // A faulty member is replaced only after the split, and it may never hold the plan.
     if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
     // A salvage finds the new shard through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
@@ -181,13 +172,13 @@ export class Splitter {
     const times = isKnown
       ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
-    const isStuck = this.#parts.now() - Math.min(...times) > this.#options.split.afterMs;
+    const isStuck = this.#deps.now() - Math.min(...times) > this.#deps.options.split.afterMs;
     return isStuck || contacts.some(hasEnded) ? "cancelled" : null;
   }
 
   /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
   #isReady({ readyAt }: Contact): boolean {
-    return this.#parts.now() - readyAt < this.#options.electionTimeoutMs;
+    return this.#deps.now() - readyAt < this.#deps.options.electionTimeoutMs;
   }
 
   /** Whether a node needs no more rows: it is initialized, or its shard has replaced it. */
@@ -211,18 +202,18 @@ export class Splitter {
     if (steps.split === NEVER) return this.#contacts;
     for (const id of this.#members.flat())
       if (id > regions.length && !this.#added.some((one) => one.id === id))
-        this.#added.push(unknownContact(id, this.#parts.now()));
+        this.#added.push(unknownContact(id, this.#deps.now()));
     return [...this.#contacts, ...this.#added];
   }
 
   #call(split: Split, contact: Contact): void {
     if (contact.isCalling) return;
-    const { host, enter, now } = this.#parts;
+    const { host, enter, now, options } = this.#deps;
     const request = this.#callFor(split, contact.id);
     const { shard, id, region } = request.identity;
     const calledAt = now();
     contact.isCalling = true;
-    host.ask({ shard, id, region }, request, this.#options.electionTimeoutMs, (answer) =>
+    host.ask({ shard, id, region }, request, options.electionTimeoutMs, (answer) =>
       enter(() => {
         contact.isCalling = false;
         contact.answer = answer?.kind === "bootstrap" ? answer : null;
@@ -231,7 +222,7 @@ export class Splitter {
           this.#contacts.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
         )
           // The new shard must replace a node that will never be initialized. If that is its first leader, nothing else wakes it.
-          host.ask({ shard, id, region }, { kind: "read-index" }, this.#options.electionTimeoutMs, () => {});
+          host.ask({ shard, id, region }, { kind: "read-index" }, options.electionTimeoutMs, () => {});
         const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
         if (upTo >= request.index) contact.readyAt = calledAt;
         if (upTo <= contact.upTo) return;
@@ -243,8 +234,8 @@ export class Splitter {
 
   #callFor(split: Split, id: NodeId): BootstrapRequest {
     const { at, regions, steps } = split;
-    const { shard, shards } = this.#parts.identity;
-    const { configuration, commitIndex, id: leader } = this.#parts.raft.state;
+    const { shard, shards } = this.#deps.identity;
+    const { configuration, commitIndex, id: leader } = this.#deps.raft.state;
     const own = bootstrapIdentity(shardNameAt(clusterNameOf(shard), at), id, regions);
     const isSplit = steps.split !== NEVER;
     // No checksum shows that a member has lost a row. So no follower is copied twice.
@@ -262,7 +253,7 @@ export class Splitter {
    * its name to the log's slot.
    */
   #clear({ at }: Split): void {
-    const { raft, storage, splits, host, enter, propose } = this.#parts;
+    const { raft, storage, splits, host, enter, propose } = this.#deps;
     const { lastIndex: upTo, commitIndex } = raft.state;
     if (commitIndex < this.#clearedIndex) return;
     const names = storage.names({ prefix: "", after: this.#clearedTo, limit: clearedMax, upTo });
@@ -283,7 +274,7 @@ export class Splitter {
 
   /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
   #carryOut(command: Command): boolean {
-    const { raft, storage, host, propose } = this.#parts;
+    const { raft, storage, host, propose } = this.#deps;
     // If a damaged column hides a step, the decision would write that step again.
     storage.steps();
     const decision = decide(command, storage.view(raft.state.lastIndex), host.now());

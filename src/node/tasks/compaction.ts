@@ -1,36 +1,35 @@
-import type { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
-import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import type { NodeParts } from "../host.ts";
-import type { Splits } from "../splits/splits.ts";
-import type { Storage } from "../storage/contract.ts";
+import type { NodeDeps } from "../host.ts";
+import type { StorageLimit } from "./storage-limit.ts";
+import type { BackgroundTask } from "./task.ts";
 
 /** How often a node checks for entries that call for compaction, ms. */
-const lookEveryMs = 10_000;
+const checkEveryMs = 10_000;
+
+/** The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat interval. */
+const removalPause = 1 / 50;
 
 /**
  * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded number of trailing
  * entries for slow followers, unless they have trimmed or deleted records, or have replaced many bytes of states and metadata.
  */
-export class Compaction {
-  readonly #raft: Raft;
-  readonly #storage: Storage;
-  readonly #splits: Splits;
-  readonly #options: NodeOptions;
+export class Compaction implements BackgroundTask {
+  readonly #deps: NodeDeps;
+  readonly #limit: StorageLimit;
   readonly #trailing: TrailingEntries;
   /** The index up to which no obsolete rows are left. */
   #cleanTo = toIndex(0);
   /** The last entry that made rows obsolete, as of the last check. */
   #freeing = toIndex(0);
-  #lookAt = 0;
+  #checkAt = 0;
+  /** Whether a timer waits for the next removal of obsolete rows. */
+  #isRemoving = false;
 
-  constructor({ raft, storage, splits }: NodeParts, options: NodeOptions) {
-    this.#splits = splits;
-    this.#raft = raft;
-    this.#storage = storage;
-    this.#options = options;
-    this.#trailing = new TrailingEntries(options.trailingBytes);
+  constructor(deps: NodeDeps, limit: StorageLimit) {
+    this.#deps = deps;
+    this.#limit = limit;
+    this.#trailing = new TrailingEntries(deps.options.trailingBytes);
   }
 
   /** Called with each write. */
@@ -38,34 +37,37 @@ export class Compaction {
     this.#trailing.written(persist);
   }
 
-  /**
-   * Checks for obsolete rows, at intervals, or immediately if `atOnce`. `now` is on the clock of consensus. `isShort`: the storage
-   * is almost full, so no entries are kept for slow followers.
-   */
-  look(now: number, atOnce: boolean, isShort: boolean): void {
-    const { snapshot, lastIndex, sleepState } = this.#raft.state;
-    const isDue = now >= this.#lookAt || atOnce || isShort;
+  tick(isLast: boolean): void {
+    const { raft, write } = this.#deps;
+    this.check(isLast);
+    if (this.#freeing !== raft.state.lastIndex) return;
+    // The rows that the last entry made obsolete can be removed only after another entry is appended.
+    raft.appendNoop();
+    write();
+  }
+
+  /** Checks for obsolete rows, at intervals or `atOnce`. If the storage is almost full, no entries are kept for slow followers. */
+  check(atOnce: boolean): void {
+    const now = this.#deps.now();
+    const { isShort } = this.#limit;
+    const { snapshot, lastIndex, sleepState } = this.#deps.raft.state;
+    const isDue = now >= this.#checkAt || atOnce || isShort;
     if (sleepState !== null || !isDue) return;
-    this.#lookAt = now + lookEveryMs;
+    this.#checkAt = now + checkEveryMs;
     // After half of a snapshot, obsolete rows stay until the snapshot index reaches `readableIndex`.
     const freeing = Math.max(
       snapshot.readableIndex,
-      this.#storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
+      this.#deps.storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
     );
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
-  /** Whether the last entry of the log made rows obsolete. They can be removed only after another entry is appended. */
-  get lacksEntry(): boolean {
-    return this.#freeing === this.#raft.state.lastIndex;
-  }
-
   /** Lets consensus compact the entries before the trailing ones. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
   advance(): void {
-    const { snapshot, commitIndex } = this.#raft.state;
+    const { snapshot, commitIndex } = this.#deps.raft.state;
     const index = this.#trailingStart(commitIndex);
     if (index <= snapshot.index) return;
-    this.#raft.compact(index);
+    this.#deps.raft.compact(index);
     this.#trailing.forget(index);
   }
 
@@ -76,27 +78,39 @@ export class Compaction {
    * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
    */
   #trailingStart(commitIndex: Index): Index {
-    const { snapshot } = this.#raft.state;
-    const { trailingEntries, trailingBytes } = this.#options;
+    const { snapshot } = this.#deps.raft.state;
+    const { trailingEntries, trailingBytes } = this.#deps.options;
     const isLong = commitIndex - snapshot.index > 2 * trailingEntries;
     const byEntries = isLong ? commitIndex - trailingEntries : 0;
     const byBytes = this.#trailing.bytes > 2 * trailingBytes ? this.#trailing.before(trailingBytes) : 0;
-    const held = this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex;
+    const held = this.#deps.splits.openAt(commitIndex)?.steps.split ?? commitIndex;
     return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
   }
 
-  /** Whether the node may sleep: even with the whole log committed, nothing would be left to compact or to remove. */
-  get isDone(): boolean {
-    const { snapshot, lastIndex } = this.#raft.state;
-    return this.isClean && this.#trailingStart(lastIndex) <= snapshot.index;
+  /** Whether anything is left to compact or to remove, once the whole log is committed. */
+  get isBusy(): boolean {
+    const { snapshot, lastIndex } = this.#deps.raft.state;
+    return !this.isClean || this.#trailingStart(lastIndex) > snapshot.index;
   }
 
   /** Removes some obsolete rows. False: there were none. */
   collectGarbage(): boolean {
     if (this.isClean) return false;
-    const { index } = this.#raft.state.snapshot;
-    if (this.#storage.collectGarbage(this.#options.obsoleteRowsMax)) this.#cleanTo = index;
+    const { index } = this.#deps.raft.state.snapshot;
+    if (this.#deps.storage.collectGarbage(this.#deps.options.obsoleteRowsMax)) this.#cleanTo = index;
+    this.#limit.gauge.removed();
+    if (!this.isClean && !this.#isRemoving) this.#removeMoreSoon();
     return true;
+  }
+
+  /** Frees space even if nothing else happens. If the timer is lost, the next event continues the removal. */
+  #removeMoreSoon(): void {
+    const { host, options, enter } = this.#deps;
+    this.#isRemoving = true;
+    host.after(options.heartbeatMs * removalPause, () => {
+      this.#isRemoving = false;
+      enter(() => {});
+    });
   }
 
   /**
@@ -104,7 +118,7 @@ export class Compaction {
    * missing rows may keep other rows alive, as a fork keeps the rows of its source.
    */
   get isClean(): boolean {
-    const { index, readableIndex } = this.#raft.state.snapshot;
+    const { index, readableIndex } = this.#deps.raft.state.snapshot;
     return index === this.#cleanTo || index < readableIndex;
   }
 }

@@ -1,8 +1,8 @@
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
-import type { Host, NodeParts } from "../host.ts";
-import type { Hints } from "./hints.ts";
+import type { Host, NodeDeps } from "../host.ts";
+import type { BackgroundTask } from "./task.ts";
 
 /** Delay before another try, if the dispatcher could not be told, ms. */
 const againMs = 1_000;
@@ -17,6 +17,11 @@ const namesMax = 1_000;
 const removedMax = 100;
 const lookPauseMs = 10_000;
 
+interface Hints {
+  /** Whether the dispatcher has heard of all changes. */
+  readonly isHeard?: boolean;
+}
+
 /**
  * Tells the dispatcher of the cluster's subscriptions which logs have changed, once the changes are committed. The leader sends
  * one notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
@@ -25,7 +30,7 @@ const lookPauseMs = 10_000;
  * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a metadata entry was
  * written.
  */
-export class Notifier {
+export class Notifier implements BackgroundTask {
   readonly #raft: Raft;
   readonly #host: Host;
   readonly #answered: () => void;
@@ -45,8 +50,8 @@ export class Notifier {
   /** When to tell again, or to check whether the last notification was lost, ms since the epoch. */
   #againAt: number | null = null;
 
-  /** The dispatcher's answer, or its absence, causes a cycle and so a `review`. */
-  constructor({ raft, host, splits, enter }: NodeParts, hints: Hints) {
+  /** The dispatcher's answer, or its absence, causes a cycle. */
+  constructor({ raft, host, splits, enter }: NodeDeps, hints: Hints) {
     this.#raft = raft;
     this.#host = host;
     this.#answered = () => enter(() => {});
@@ -57,18 +62,17 @@ export class Notifier {
     this.#done(commitIndex);
   }
 
-  /** The hints of a leader that falls asleep. Without them, each instance would make the dispatcher look at all logs. */
+  /** Without hints, each instance would make the dispatcher look at all logs. */
   sleep(): Hints {
     return { isHeard: this.#heard === this.#raft.state.commitIndex };
   }
 
-  /** Whether a notification is on its way, or must be sent again. */
+  /** If this node dies while it notifies the dispatcher, the other nodes must be awake to do that instead. */
   get isBusy(): boolean {
-    return this.#isTelling || this.reviewAt !== null;
+    return this.#isTelling || this.alarmAt !== null;
   }
 
-  /** When `review` must be called at the latest, ms since the epoch; null: nothing waits. */
-  get reviewAt(): number | null {
+  get alarmAt(): number | null {
     return this.#term === 0 ? null : this.#againAt;
   }
 
@@ -83,15 +87,12 @@ export class Notifier {
     if (!this.#isFirstShard) this.#begin(this.#term, index);
   }
 
-  /** Called in each cycle. */
-  review(): void {
-    const { role, currentTerm } = this.#raft.state;
-    if (role.name !== "leader") this.#term = 0;
-    else this.#lead(currentTerm);
-  }
-
-  #lead(term: number): void {
-    const { commitIndex, lastIndex } = this.#raft.state;
+  beforeReplication(): void {
+    const { role, currentTerm: term, commitIndex, lastIndex } = this.#raft.state;
+    if (role.name !== "leader") {
+      this.#term = 0;
+      return;
+    }
     if (term !== this.#term) this.#begin(term, lastIndex);
     if (commitIndex === this.#heard || this.#isTelling || this.#isTooSoon()) return;
     this.#lookForWatchers(commitIndex);
@@ -141,18 +142,15 @@ export class Notifier {
     this.#host.tell(names, (isHeard) => {
       this.#isTelling = false;
       // A new term begins from scratch.
-      if (term === this.#term) this.#told(commitIndex, isHeard);
+      if (term === this.#term) {
+        if (isHeard) this.#done(commitIndex);
+        else {
+          this.#againAt = this.#host.now() + againMs;
+          this.#host.wakeAt(this.#againAt);
+        }
+      }
       this.#answered();
     });
-  }
-
-  #told(commitIndex: Index, isHeard: boolean): void {
-    if (isHeard) {
-      this.#done(commitIndex);
-      return;
-    }
-    this.#againAt = this.#host.now() + againMs;
-    this.#host.wakeAt(this.#againAt);
   }
 
   /** Nothing up to here needs to be told. */

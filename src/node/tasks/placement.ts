@@ -1,28 +1,29 @@
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { NodeId, Options } from "../../core/raft/types.ts";
-import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type { HandOver } from "../../protocol/transport/status.ts";
+import type { Host, NodeDeps } from "../host.ts";
+import type { BackgroundTask } from "./task.ts";
 import { Writers } from "./writers.ts";
 
 /** The most entries that a successor may lack. A hand-over waits while it catches up. */
 const lagMax = 64;
 
+type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
+
 /** Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the appends. */
-export class Placement {
-  readonly #raft: Raft;
-  readonly #options: NodeOptions;
+export class Placement implements BackgroundTask {
+  readonly #deps: Deps;
   #writers: Writers;
   /** The term that `#writers` counts in. */
   #term: number;
   /** The last hand-over that this node began since its object started. */
   handedOver: HandOver | null = null;
 
-  constructor(raft: Raft, options: NodeOptions, now: number) {
-    this.#raft = raft;
-    this.#options = options;
-    this.#writers = new Writers(options.writers, now);
-    this.#term = raft.state.currentTerm;
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#writers = new Writers(deps.options.writers, deps.now());
+    this.#term = deps.raft.state.currentTerm;
   }
 
   /**
@@ -30,7 +31,7 @@ export class Placement {
    * does not count.
    */
   appended(near: NodeId | null, now: number): void {
-    const { id, configuration } = this.#raft.state;
+    const { id, configuration } = this.#deps.raft.state;
     if (near !== null && !isMember(configuration, near)) return;
     const { regions } = configuration;
     // Another member in the leader's own region is not nearer.
@@ -38,46 +39,42 @@ export class Placement {
     this.#ofTerm(now).appended(isHere ? id : near, now);
   }
 
-  /** Hands leadership over, if it is time. `wallNow` is ms since the epoch, on the wall clock. */
-  review(now: number, wallNow: number): void {
-    const { role, sleepState } = this.#raft.state;
+  tick(): void {
+    const now = this.#deps.now();
+    const { role, sleepState } = this.#deps.raft.state;
     if (role.name !== "leader" || sleepState !== null) return;
     const to = this.#ofTerm(now).carrier(now);
-    if (!this.followsWriters || to === null || !this.#isReady(to, now)) return;
-    if (this.handOver(to, "writers", now, wallNow) !== "begun") return;
+    if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, now)) return;
+    if (this.handOver(to, "writers") !== "begun") return;
     // If the hand-over fails, it is not tried again at once.
-    this.#writers = new Writers(this.#options.writers, now);
+    this.#writers = new Writers(this.#deps.options.writers, now);
   }
 
   /** Begins to hand over. Whether leadership moves shows in the state of consensus. */
-  handOver(to: NodeId, cause: HandOver["cause"], now: number, wallNow: number): ReturnType<Raft["transfer"]> {
-    const begun = this.#raft.transfer(to, now);
-    if (begun === "begun") this.handedOver = { to, cause, at: wallNow };
+  handOver(to: NodeId, cause: HandOver["cause"]): ReturnType<Raft["transfer"]> {
+    const begun = this.#deps.raft.transfer(to, this.#deps.now());
+    if (begun === "begun") this.handedOver = { to, cause, at: this.#deps.host.now() };
     return begun;
-  }
-
-  get followsWriters(): boolean {
-    return this.#options.followWriters;
   }
 
   /** The share of a member in the appends of the leader's last window, 0 to 1. */
   shareOf(id: NodeId): number {
-    return this.#raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
+    return this.#deps.raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }
 
   /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is in progress. */
   #isReady(to: NodeId, now: number): boolean {
-    const { role, lastIndex } = this.#raft.state;
+    const { role, lastIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
     const progress = role.peers.get(to);
     if (progress === undefined || lastIndex - progress.matchIndex > lagMax) return false;
-    return now - progress.ackedAt < this.#options.electionTimeoutMs;
+    return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
   }
 
   /** The counts of the current term. Each new term counts from zero. */
   #ofTerm(now: number): Writers {
-    const { currentTerm } = this.#raft.state;
-    if (this.#term !== currentTerm) this.#writers = new Writers(this.#options.writers, now);
+    const { currentTerm } = this.#deps.raft.state;
+    if (this.#term !== currentTerm) this.#writers = new Writers(this.#deps.options.writers, now);
     this.#term = currentTerm;
     return this.#writers;
   }

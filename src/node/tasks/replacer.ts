@@ -2,24 +2,18 @@ import { type Identity, isJoint, isMember } from "../../core/raft/configuration.
 import { dueReplacement, type MembersChange } from "../../core/raft/membership.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { JoinRequest } from "../../protocol/transport/requests.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
+import type { BackgroundTask } from "./task.ts";
 
 /** The pause after an attempt is one election timeout, and doubles with each further attempt, at most this often. */
 const doublingsMax = 9;
-
-/** What the replacer needs from its node. */
-interface ReplacerParts extends NodeParts {
-  readonly identity: Identity;
-  /** Writes what consensus asks for, so that it can continue. */
-  readonly write: () => void;
-}
 
 /**
  * Lets a leader replace a member that says that it is damaged or has lost its storage (decision 30). It sets up a new node in the
  * same region, and begins an ordinary change of the members. Any later leader completes that change, so nothing here is stored.
  */
-export class Replacer {
-  readonly #parts: ReplacerParts;
+export class Replacer implements BackgroundTask {
+  readonly #deps: NodeDeps;
   /** The attempts since the last calm time. Successes count too: the new nodes may fail one after the other. */
   #attempts = 0;
   /** When the next attempt may begin, on the clock of consensus. */
@@ -27,13 +21,13 @@ export class Replacer {
   /** Whether this leader has seen a replacement in flight, and has not left tombstones since. */
   #owesTombstones = false;
 
-  constructor(parts: ReplacerParts) {
-    this.#parts = parts;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
   }
 
-  /** Called at each alarm, and once more before the shard sleeps. A faulty member keeps its shard awake. */
-  review(): void {
-    const { role, sleepState, configuration, configurationIndex, commitIndex } = this.#parts.raft.state;
+  /** A faulty member keeps its shard awake, so the ticks go on until it is replaced. */
+  tick(): void {
+    const { role, sleepState, configuration, configurationIndex, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || sleepState !== null || configurationIndex > commitIndex) return;
     const { learners, replacement } = configuration;
     if (learners.some((id) => role.peers.get(id)?.fault)) {
@@ -43,19 +37,19 @@ export class Replacer {
       this.#owesTombstones ||= replacement !== undefined;
     } else {
       if (this.#owesTombstones) this.#leaveTombstones();
-      if (this.#due() !== null && this.#parts.now() >= this.#dueAt) this.#attempt(configuration.nextId);
+      if (this.#due() !== null && this.#deps.now() >= this.#dueAt) this.#attempt(configuration.nextId);
     }
   }
 
   /** The replacement that may begin now. A split copies the members, so it goes first. */
   #due(): ReturnType<typeof dueReplacement> {
-    const { raft, splits, now } = this.#parts;
+    const { raft, splits, now } = this.#deps;
     return splits.openAt(raft.state.lastIndex) === null ? dueReplacement(raft.state, now()) : null;
   }
 
   #attempt(id: NodeId): void {
-    const now = this.#parts.now();
-    const { electionTimeoutMs } = this.#parts.raft.state.options;
+    const now = this.#deps.now();
+    const { electionTimeoutMs } = this.#deps.raft.state.options;
     const wasCalm = now - this.#dueAt > electionTimeoutMs * 2 ** doublingsMax;
     this.#attempts = wasCalm ? 0 : Math.min(this.#attempts + 1, doublingsMax);
     this.#dueAt = now + electionTimeoutMs * 2 ** this.#attempts;
@@ -64,7 +58,7 @@ export class Replacer {
 
   /** Sets up the new node, and then begins the change if it is still due. A node that is never added does no harm. */
   #setUp(id: NodeId): void {
-    const { raft, host, identity } = this.#parts;
+    const { raft, host, identity } = this.#deps;
     const { configuration, configurationIndex: expectedIndex } = raft.state;
     const due = this.#due();
     if (due === null) return;
@@ -85,7 +79,7 @@ export class Replacer {
 
   /** A new Worker knows only the first nodes. Those that were replaced and are empty must name the members: see `leaveTombstones`. */
   #leaveTombstones(): void {
-    const { raft, identity } = this.#parts;
+    const { raft, identity } = this.#deps;
     this.#owesTombstones = false;
     for (const [at, region] of identity.regions.entries())
       if (!isMember(raft.state.configuration, at + 1))
@@ -94,14 +88,14 @@ export class Replacer {
 
   /** The identity of another node of this shard, with the configuration in force. */
   #identityOf(id: NodeId, region: string): Identity {
-    const { configuration, configurationIndex } = this.#parts.raft.state;
-    const { origin: _, ...own } = this.#parts.identity;
+    const { configuration, configurationIndex } = this.#deps.raft.state;
+    const { origin: _, ...own } = this.#deps.identity;
     return { ...own, id, region, configuration, configurationIndex };
   }
 
   /** Gives an object an identity, as long as that `isWanted`. `done` is not called if the object does not answer. */
   #join(identity: Identity, isWanted: () => boolean, done?: (isJoined: boolean) => void): void {
-    const { raft, host, enter } = this.#parts;
+    const { raft, host, enter } = this.#deps;
     const ask = (request: JoinRequest): void =>
       host.ask(identity, request, raft.state.options.electionTimeoutMs, (answer) =>
         enter(() => {
@@ -115,7 +109,7 @@ export class Replacer {
 
   /** A refusal needs no handling: the member says its fault again at each heartbeat. */
   #change(change: MembersChange): void {
-    const { raft, now, write } = this.#parts;
+    const { raft, now, write } = this.#deps;
     raft.changeMembers(change, now());
     write();
   }

@@ -1,5 +1,6 @@
 import { type Index, toIndex } from "../../core/raft/types.ts";
-import type { NodeParts } from "../host.ts";
+import type { NodeDeps } from "../host.ts";
+import type { BackgroundTask } from "./task.ts";
 
 /** The rows of one check in a quiet shard, and in the busiest. */
 const rowsMin = 16;
@@ -17,9 +18,8 @@ const everyHeartbeats = 2;
  * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage in rows that nobody
  * reads, while the other members still have good copies. A bad checksum throws, as in any read: see `Node.noteDamage`.
  */
-export class Scrubber {
-  readonly #parts: NodeParts;
-  readonly #everyMs: number;
+export class Scrubber implements BackgroundTask {
+  readonly #deps: NodeDeps;
   #dueAt = 0;
   #hasSlept: boolean;
   /** The last row that was checked, and the commit index at that time. Null: this instance has checked none. */
@@ -27,20 +27,19 @@ export class Scrubber {
   /** The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows. */
   #passEnd = toIndex(0);
 
-  constructor(parts: NodeParts, heartbeatMs: number) {
-    this.#parts = parts;
-    this.#everyMs = everyHeartbeats * heartbeatMs;
-    this.#hasSlept = parts.raft.state.sleepState !== null;
+  constructor(deps: NodeDeps) {
+    this.#deps = deps;
+    this.#hasSlept = deps.raft.state.sleepState !== null;
   }
 
-  /** Called in each cycle. A node that sleeps reads nothing. */
-  review(): void {
-    const { sleepState, commitIndex } = this.#parts.raft.state;
+  /** A node that sleeps reads nothing. */
+  afterCycle(): void {
+    const { sleepState, commitIndex } = this.#deps.raft.state;
     if (sleepState !== null) this.#hasSlept = true;
     if (sleepState !== null || commitIndex === 0) return;
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     if (now < this.#dueAt) return;
-    this.#dueAt = now + this.#everyMs;
+    this.#dueAt = now + everyHeartbeats * this.#deps.options.heartbeatMs;
     this.#check(commitIndex);
   }
 
@@ -49,7 +48,7 @@ export class Scrubber {
     const rows = Math.min(rowsMax, Math.max(rowsMin, rowsPerCommit * commits));
     const after = this.#start(commitIndex);
     const countMax = this.#hasSlept ? rowsAfterSleep : rows;
-    const checked = this.#parts.storage.check(after, this.#passEnd, rows * bytesPerRow, countMax);
+    const checked = this.#deps.storage.check(after, this.#passEnd, rows * bytesPerRow, countMax);
     this.#hasSlept = false;
     this.#last = { checked, commitIndex };
   }
@@ -59,6 +58,6 @@ export class Scrubber {
     const last = this.#last;
     if (last !== null && last.checked < this.#passEnd) return last.checked;
     this.#passEnd = commitIndex;
-    return toIndex(last === null ? Math.floor(this.#parts.host.now()) % commitIndex : 0);
+    return toIndex(last === null ? Math.floor(this.#deps.host.now()) % commitIndex : 0);
   }
 }

@@ -6,10 +6,11 @@ import type { LogView } from "../../core/log/view.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type { NodeId } from "../../core/raft/types.ts";
+import type { NodeDeps } from "../host.ts";
 import type { Storage } from "../storage/contract.ts";
 import type { Ballast } from "../storage/database.ts";
 import { ROW_BYTES } from "../storage/row.ts";
-import type { Hints } from "./hints.ts";
+import type { BackgroundTask } from "./task.ts";
 
 /** The reserve's share of the storage. */
 const reserveShare = 0.25;
@@ -19,11 +20,16 @@ const reserveBytesMax = 268_435_456;
 /** Once a leader has freed this much, its exhausted peers may have room again, bytes. */
 const reliefBytes = 131_072;
 
+interface Hints {
+  /** The peers for which the platform had no more space. */
+  readonly exhausted?: readonly NodeId[];
+}
+
 /**
  * Decides at the leader whether the members have room for an entry. Among the members that keep up, the fullest one counts: no
  * member may get so full that it can't write an entry that frees storage.
  */
-export class StorageLimit {
+export class StorageLimit implements BackgroundTask {
   /** Measures the storage of this node. */
   readonly gauge: Gauge;
   /** At this size a storage takes no more records, bytes. */
@@ -41,11 +47,11 @@ export class StorageLimit {
   /** Whether the last batch or new log was refused for lack of room. */
   #isFull = false;
 
-  constructor(raft: Raft, storage: Storage, ballast: Ballast | null, bytesMax: number, hints: Hints) {
+  constructor({ raft, storage, host: { ballast }, options }: NodeDeps, hints: Hints) {
     this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
-    this.#reserveBytes = Math.min(bytesMax * reserveShare, reserveBytesMax);
-    this.highWaterMark = bytesMax - this.#reserveBytes;
+    this.#reserveBytes = Math.min(options.storageBytesMax * reserveShare, reserveBytesMax);
+    this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
     this.#lastResort = ballast && new LastResort(ballast, this.#reserveBytes);
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
   }
@@ -82,7 +88,7 @@ export class StorageLimit {
     else this.#exhausted.delete(peer);
   }
 
-  /** The hints of a leader that falls asleep. Its peers free the same rows as it did, but their last answers don't show that. */
+  /** The peers free the same rows as their leader, but their last answers don't show that. */
   sleep(): Hints {
     if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
     this.#freedBytes = 0;

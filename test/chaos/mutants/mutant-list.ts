@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "an append is answered before it is committed",
     file: "src/node/requests/serve-command.ts",
-    original: "awaitEntry(parts, index, term, toAnswer(of(whole)), caller.pending);",
+    original: "awaitEntry(deps, index, term, toAnswer(of(whole)), caller.pending);",
     fault: "caller.pending.answer(toAnswer(of(whole)));",
   },
   {

@@ -6,7 +6,7 @@ export const archiveMutants: readonly Mutant[] = [
     name: "rows go before their segment is durable",
     file: "src/node/archive/archiver.ts",
     original: "() => this.#verify(log, segment, 0, 0));",
-    fault: "() => this.#parts.enter(() => this.#commit(log, segment)));",
+    fault: "() => this.#deps.enter(() => this.#commit(log, segment)));",
   },
   {
     name: "a segment of a deposed leader is taken for true",

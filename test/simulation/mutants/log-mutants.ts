@@ -98,9 +98,9 @@ export const logMutants: readonly Mutant[] = [
     name: "a sweep sees only what is committed",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/node/tasks/sweeper.ts",
-    original: "const page = this.#storage.swept(this.#lastIndex, logsMax, lastIndex);\n",
-    fault: `const { commitIndex } = this.#raft.state;
-    const page = this.#storage.swept(this.#lastIndex, logsMax, commitIndex);\n`,
+    original: "const page = storage.swept(this.#lastIndex, logsMax, lastIndex);\n",
+    fault: `const { commitIndex } = raft.state;
+    const page = storage.swept(this.#lastIndex, logsMax, commitIndex);\n`,
   },
   {
     name: "a read that left no entry does not prolong a log's time",
@@ -226,16 +226,16 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "what is remembered of a log outlives a sweep",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
-    file: "src/node/member.ts",
-    original: "    this.#take(null);\n    this.#logs.forget();\n    return isTaken;",
-    fault: "    this.#take(null);\n    return isTaken;",
+    file: "src/node/wiring.ts",
+    original: "    loop.write();\n    logs.forget();\n    return isTaken;",
+    fault: "    loop.write();\n    return isTaken;",
   },
   {
     name: "an append overtakes the one before it",
     suits: isLively,
     file: "src/node/requests/serve-command.ts",
-    original: "  serveCoalesced(parts);\n  return serveAs(parts, command,",
-    fault: "  return serveAs(parts, command,",
+    original: "  serveCoalesced(deps);\n  return serveAs(deps, command,",
+    fault: "  return serveAs(deps, command,",
   },
   {
     name: "readers that wait hear nothing of what a snapshot brings",

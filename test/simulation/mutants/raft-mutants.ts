@@ -43,15 +43,15 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a follower acknowledges before persisting",
     file: "src/node/member.ts",
-    original: "        this.#take(reply);",
-    fault: `        const answers = this.raft.state.effects.messages;
+    original: "        this.#takeReady(reply);",
+    fault: `        const answers = raft.state.effects.messages;
         if (answers[0]?.type === "AppendEntriesAccepted") give([...answers]);
-        this.#take(reply);`,
+        this.#takeReady(reply);`,
   },
   {
     name: "a truncated proposal reported as success",
     file: "src/node/requests/context.ts",
-    original: 'isCommitted ? answer : failure(parts, "superseded")',
+    original: 'isCommitted ? answer : failure(deps, "superseded")',
     fault: "answer",
   },
   {
@@ -94,7 +94,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a refusal does not confirm leadership",
     file: "src/node/requests/serve-command.ts",
-    original: "confirm(parts, lastIndex, pending, () => pending.answer(answer));",
+    original: "confirm(deps, lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },
   {
@@ -167,7 +167,7 @@ export const raftMutants: readonly Mutant[] = [
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
     file: "src/node/member.ts",
-    original: "    if (isNew && !isProved && !outbox.isEmpty) this.#storage.assertCurrent();\n",
+    original: "    if (isNew && !isProved && !outbox.isEmpty) storage.assertCurrent();\n",
     fault: "",
   },
   {
@@ -226,9 +226,9 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a node that was woken never sets its alarm",
-    file: "src/node/brief-wake.ts",
-    original: "      this.#over();\n",
-    fault: "      if (this.#ms < 0) this.#over();\n",
+    file: "src/node/alarm-scheduler.ts",
+    original: "    this.arm();\n",
+    fault: "",
   },
   {
     name: "a cluster sleeps before all have the whole log",

@@ -14,7 +14,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "hedging: both copies of an append are stored",
     file: "src/node/requests/serve.ts",
-    original: "parts.recent.isFirstCopy(id, pending, awaitCommit)",
+    original: "deps.recent.isFirstCopy(id, pending, awaitCommit)",
     fault: "true",
     seed: 5,
   },
@@ -35,7 +35,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a read's slot is checked only when the read arrives",
     file: "src/node/requests/serve-query.ts",
-    original: "parts.splits.hasMoved(request, index)",
+    original: "deps.splits.hasMoved(request, index)",
     fault: "false",
     seed: 215,
   },
@@ -48,9 +48,9 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: the sweeper ends logs that have moved",
-    file: "src/node/member.ts",
-    original: "isMoved || this.#propose(entry)",
-    fault: "this.#propose(entry)",
+    file: "src/node/wiring.ts",
+    original: "isMoved || proposeAny(entry)",
+    fault: "proposeAny(entry)",
     seed: 34,
   },
   {
@@ -77,7 +77,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the old shard compacts before the release",
     file: "src/node/tasks/compaction.ts",
-    original: "this.#splits.openAt(commitIndex)?.steps.split ?? commitIndex",
+    original: "this.#deps.splits.openAt(commitIndex)?.steps.split ?? commitIndex",
     fault: "commitIndex",
     seed: 2,
   },
@@ -98,7 +98,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: waiting reads are not woken",
     file: "src/node/requests/waiting.ts",
-    original: "this.#parts.splits.changeIn(told, commitIndex)",
+    original: "this.#deps.splits.changeIn(told, commitIndex)",
     fault: "false",
     seed: 86,
   },
@@ -118,7 +118,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: answers lack the split points",
-    file: "src/node/node.ts",
+    file: "src/node/requests/admission.ts",
     original: "{ splitPoints: splits.splitPoints, ...given }",
     fault: "given",
     seed: 2,
@@ -160,8 +160,8 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: nobody is replaced",
-    file: "src/node/member.ts",
-    original: "this.#replacer.review();",
+    file: "src/node/tasks/task-list.ts",
+    original: "new Replacer(deps),",
     fault: "",
     seed: 3,
   },

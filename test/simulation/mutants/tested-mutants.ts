@@ -51,7 +51,7 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "hedging: a new instance of the leader accepts an old window",
     file: "src/node/requests/serve.ts",
-    original: "parts.recent.accepts(window)",
+    original: "deps.recent.accepts(window)",
     fault: "true",
     tests: "test/simulation/splits/regions.test.ts",
     named: "a hedged append",

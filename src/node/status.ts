@@ -1,0 +1,87 @@
+import { membersOf, partOf } from "../core/raft/configuration.ts";
+import { newestFormat } from "../core/raft/format.ts";
+import { softInvariants } from "../core/soft-invariant.ts";
+import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
+import type { Boot } from "./storage/contract.ts";
+import type { MemberDeps } from "./wiring.ts";
+
+/** How many tenants a node reports. Each one adds series to the metrics. */
+const tenantsMax = 20;
+
+/** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
+export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): Status {
+  const { identity, phase } = boot;
+  const state = member?.raft.state;
+  const { configuration, configurationIndex } = state ?? identity;
+  const { lastIndex, lastTerm, snapshot } = state ?? boot;
+  const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
+  // Spreads are slow, and the simulator asks for the status after every step.
+  const status: Status = {
+    identity,
+    phase,
+    clock,
+    role: state?.role.name ?? "follower",
+    format: newestFormat,
+    peers: member === null ? [] : peersOf(member),
+    configuration,
+    configurationIndex,
+    load: member ? loadOf(member) : { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
+    followsWriters: member?.options.followWriters ?? false,
+    handedOver: member?.placement.handedOver ?? null,
+    currentTerm: (state ?? boot.hardState).currentTerm,
+    leader: state?.leader ?? null,
+    commitIndex: state?.commitIndex ?? 0,
+    lastIndex,
+    lastTerm,
+    snapshotIndex: snapshot.index,
+    corruptEntries: member?.raft.corruptEntries ?? 0,
+    asleep: state !== undefined && state.sleepState !== null,
+    counters: { alarms, calls, rows },
+  };
+  const overload = member?.growth.overload ?? null;
+  const isRemoved = state?.isRemoved === true;
+  if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
+  const { splitPoints } = member.splits;
+  const split = member.splitter.status;
+  const rare = { ...(isRemoved && { isRemoved }), ...(split && { split }), ...(overload && { overload }) };
+  return { ...status, splitPoints, plannedSlots: member.splits.all.map(({ at }) => at), ...rare };
+}
+
+/** Only a leader knows the state of its peers. */
+function peersOf(member: MemberDeps): readonly PeerStatus[] {
+  const { role, lastIndex, configuration } = member.raft.state;
+  if (role.name !== "leader") return [];
+  return membersOf(configuration).map((id) => {
+    const region = configuration.regions[id] ?? "";
+    const progress = role.peers.get(id);
+    const matchIndex = progress?.matchIndex ?? role.durableIndex;
+    const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
+    const mode = progress?.mode ?? null;
+    const part = partOf(configuration, id);
+    const caughtUp = part !== "learner" || role.catchUps.get(id)?.isDone === true;
+    const appendShare = member.placement.shareOf(id);
+    const lag = lastIndex - matchIndex;
+    return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
+  });
+}
+
+function loadOf({ raft, load, waiting }: MemberDeps): LoadStatus {
+  const { role } = raft.state;
+  const readers = Math.max(load.readers.total, waiting.unconfirmed);
+  const uncommittedBytes = role.name === "leader" ? role.proposals.bytes : 0;
+  return { requests: load.requests.total, readers, queuedBytes: load.bytes.total, uncommittedBytes };
+}
+
+/** What a member has counted since it started. */
+export function measuresOf(member: MemberDeps): MemberMeasures {
+  const { raft, counters, limiter, load, storage, storageLimit } = member;
+  return {
+    ...counters.measures(raft.state),
+    tenants: limiter.busiest(tenantsMax).map((one) => ({ ...one, ...load.of(one.tenant) })),
+    storageObsoleteBytes: storage.obsoleteBytes(raft.state.commitIndex),
+    storageLimitBytes: storageLimit.highWaterMark,
+    storageIsFull: storageLimit.isFull,
+    storageIsExhausted: storageLimit.isExhausted,
+    brokenInvariants: softInvariants.broken,
+  };
+}

@@ -1,0 +1,40 @@
+import { Archiver } from "../archive/archiver.ts";
+import { Reclaimer } from "../archive/reclaimer.ts";
+import type { NodeDeps } from "../host.ts";
+import type { Quotas } from "../requests/quotas.ts";
+import { Growth } from "../splits/growth.ts";
+import type { Splitter } from "../splits/splitter.ts";
+import { Compaction } from "./compaction.ts";
+import { Notifier } from "./notifier.ts";
+import { Placement } from "./placement.ts";
+import { Replacer } from "./replacer.ts";
+import { Scrubber } from "./scrubber.ts";
+import { StorageLimit } from "./storage-limit.ts";
+import { Sweeper } from "./sweeper.ts";
+import type { BackgroundTask } from "./task.ts";
+
+/** Makes a node's background tasks, in the order in which they run. Those that other code calls are also returned by name. */
+export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, quotas: Quotas) {
+  const { archive } = deps.host;
+  const placement = new Placement(deps);
+  const storageLimit = new StorageLimit(deps, hints);
+  const compaction = new Compaction(deps, storageLimit);
+  const growth = new Growth(deps, storageLimit, splitter, hints);
+  const archiving = archive ? [new Archiver(deps, archive, hints), new Reclaimer(deps, archive, hints)] : [];
+  const notifier = new Notifier(deps, hints);
+  const tasks: readonly BackgroundTask[] = [
+    notifier,
+    splitter,
+    placement,
+    new Replacer(deps),
+    new Sweeper(deps, hints),
+    ...archiving,
+    storageLimit,
+    quotas,
+    growth,
+    new Scrubber(deps),
+    // Compaction comes last, so that it sees the entries that the other tasks have proposed.
+    compaction,
+  ];
+  return { tasks, placement, storageLimit, compaction, growth, notifier };
+}

@@ -1,0 +1,100 @@
+import { encodeLogEntry } from "../core/log/entry-codec.ts";
+import { formatOf } from "../core/log/format-of.ts";
+import { SHARDS_LOG } from "../core/log/limits.ts";
+import { holds } from "../core/log/slot.ts";
+import type { LogEntry } from "../core/log/types.ts";
+import { Raft } from "../core/raft/raft.ts";
+import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import { RateLimiter } from "../protocol/transport/rate-limiter.ts";
+import { Clock } from "../protocol/transport/time.ts";
+import { AlarmScheduler } from "./alarm-scheduler.ts";
+import { BlockCache } from "./archive/block-cache.ts";
+import { FailureDetector } from "./failure-detector.ts";
+import type { Host, NodeDeps } from "./host.ts";
+import { NodeCounters } from "./measures.ts";
+import { RecentEntries, RecentLogs } from "./reading/recent.ts";
+import { Replica } from "./reading/replica.ts";
+import { Load } from "./requests/load.ts";
+import { Quotas } from "./requests/quotas.ts";
+import { RecentRequests } from "./requests/recent-requests.ts";
+import { type CoalescingAppend, Readers, Waiting } from "./requests/waiting.ts";
+import { Splits } from "./splits/splits.ts";
+import { Splitter } from "./splits/splitter.ts";
+import type { Boot } from "./storage/contract.ts";
+import { WriteBehind } from "./storage/write-behind.ts";
+import { rankIn } from "./tasks/placement.ts";
+import { createTasks } from "./tasks/task-list.ts";
+
+/** The components that the drive loop in `member.ts` and the requests work with. */
+export type MemberDeps = Readonly<ReturnType<typeof wire>>;
+
+/** Makes the components of a member from what it has stored. */
+export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<NodeDeps, "enter" | "write">) {
+  const { identity, hardState, sleepState, lastIndex, lastTerm, snapshot } = boot;
+  const storage = new WriteBehind(host.storage);
+  const clock = new Clock(() => host.now());
+  const now = (): number => clock.now();
+  const log = new RecentEntries(storage);
+  const ranked = { ...options, ...rankIn(options.leaderRegions, identity.region) };
+  const base = { configuration: identity.configuration, index: identity.configurationIndex };
+  const stored = { id: identity.id, base, log, hardState, sleepState, lastIndex, lastTerm, snapshot };
+  const raft = new Raft(
+    { ...stored, options: ranked, random: () => host.random(), trace: host.trace },
+    now(),
+  );
+  const splits = new Splits(identity, raft, storage);
+  const logs = new RecentLogs(raft.state, storage);
+  const counters = new NodeCounters(() => host.now());
+  // A node that starts asleep knows its leader already.
+  counters.watchLeader(raft.state);
+  const node = { ...loop, host, raft, storage, splits, identity, options, counters, now, propose };
+
+  const hints: object = JSON.parse(boot.hints ?? "{}");
+  const limiter = new RateLimiter({
+    quota: options.tenantQuota,
+    now: () => host.now(),
+    after: (ms, run) => host.after(ms, run),
+    seesAll: () => raft.state.role.name === "leader",
+  });
+  const quotas = new Quotas(node, logs, limiter, hints);
+  const splitter = new Splitter({ ...node, propose: proposeStep });
+  const background = createTasks(node, hints, splitter, quotas);
+  const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
+  return {
+    ...serving,
+    ...background,
+    log,
+    /** The logs as of the leader's last entry, committed or not. */
+    logs,
+    limiter,
+    quotas,
+    splitter,
+    alarm: new AlarmScheduler(node, clock, background.tasks),
+    replica: new Replica(node, new BlockCache(host.archive, limiter), limiter),
+    readers: new Readers(serving),
+    detector: new FailureDetector(node),
+    recent: new RecentRequests(),
+    /** The appends of the current cycle that are not decided yet. */
+    coalescing: [] as CoalescingAppend[],
+  };
+
+  /** A background task must not change a log that a split has moved. */
+  function propose(entry: LogEntry): boolean {
+    const isMoved = "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
+    return isMoved || proposeAny(entry);
+  }
+
+  /** Proposes an entry of the splitter: a step, or the deletion of a log that has moved. */
+  function proposeStep(entry: LogEntry): boolean {
+    if (entry.kind === "metadata") quotas.proposed(SHARDS_LOG, entry);
+    return proposeAny(entry);
+  }
+
+  function proposeAny(entry: LogEntry): boolean {
+    const isTaken = typeof raft.propose(encodeLogEntry(entry), formatOf(entry)) !== "string";
+    if (isTaken && "name" in entry) quotas.proposed(entry.name, entry);
+    loop.write();
+    logs.forget();
+    return isTaken;
+  }
+}
