@@ -3,13 +3,14 @@ import { createReadStream } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Leadership } from "../src/client/cluster.ts";
 import { Connection } from "../src/client/connection.ts";
 import { readLines } from "../src/client/reading.ts";
 import { appendBatches, batchesOf, nothing } from "../src/tools/cli/files/append-batches.ts";
 import { inputsOf, recordsIn } from "../src/tools/cli/files/inputs.ts";
 import { shown } from "../src/tools/cli/files/write-out.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
-import { crashLeader, type Leadership, untilServed } from "../src/tools/local/requests.ts";
+import { crashLeader, untilServed } from "../src/tools/local/requests.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const LINES = 100_000;

@@ -39,7 +39,6 @@ interface PollerProps {
   readonly children: ComponentChildren;
 }
 
-/** Watches the cluster for its children. */
 export function ClusterPoller({ everyMs, children }: PollerProps) {
   const { client, offlineSince } = useSession();
   const query = useQuery(

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { compatibilityDate } from "../../src/tools/local/manifest.ts";
 import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
 import { filesOf } from "./page.ts";
 
@@ -74,7 +73,7 @@ beforeAll(async () => {
     },
   });
   runtime = await startRuntime({
-    ...{ name: "agents", script: outputFiles[0]?.text ?? "", compatibilityDate, data: directory, port: 0 },
+    ...{ name: "agents", script: outputFiles[0]?.text ?? "", data: directory, port: 0 },
     objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
     vars: { LOCAL: "on", REGIONS: "weur", SHARDS: "2" },
     // The wrapper has no methods for RPC, so `entry` leaves the agent out of it.

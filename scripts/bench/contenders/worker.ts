@@ -1,6 +1,5 @@
 import { fileURLToPath } from "node:url";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
-import { compatibilityDate } from "../../../src/tools/local/manifest.ts";
 import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import type { Server } from "../contender.ts";
 
@@ -10,7 +9,6 @@ export async function startWorker(file: string, className: string, data: string)
     name: "bench",
     strict: false,
     script: await bundleWorker(fileURLToPath(new URL(`../worker/${file}`, import.meta.url))),
-    compatibilityDate,
     objects: { NODES: className },
     vars: {},
     data,

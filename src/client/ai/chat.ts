@@ -84,7 +84,7 @@ export class Chat {
     if (position.id !== undefined) return resumed(this.#answer(position.id), position);
     const history = await readHistory(this.#log);
     const answer = this.#newest(history);
-    const last = new URL(request.url).searchParams.get(lastParameter);
+    const last = lastIn(request);
     if (last === null) return resumed(answer, position);
     // An answer would be out of place in a page that lacks its question.
     if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
@@ -116,11 +116,8 @@ export class Chat {
         controller.close();
       },
     });
-    const versions = this.#options.readUIMessageStream({
-      message: structuredClone(message),
-      stream,
-    } as never);
-    for await (const version of versions) message = version;
+    const source = { message: structuredClone(message), stream };
+    for await (const version of this.#options.readUIMessageStream(source as never)) message = version;
     // The SDK leaves fields that are `undefined`, and some frameworks can't pass those to a page.
     return messages.with(-1, JSON.parse(JSON.stringify(message)));
   }
@@ -140,12 +137,11 @@ export class Chat {
   }
 }
 
+const lastIn = ({ url }: Request): string | null => new URL(url).searchParams.get(lastParameter);
+
 /** Whether the page was loaded with any version of this message as its last one. */
 function beganWith(request: Request, message: ChatMessage | undefined): boolean {
-  return (
-    message !== undefined &&
-    new URL(request.url).searchParams.get(lastParameter)?.split(":")[0] === message.id
-  );
+  return message !== undefined && lastIn(request)?.split(":")[0] === message.id;
 }
 
 /** The chunks that a page reads. It stops at the first error. */

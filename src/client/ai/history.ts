@@ -5,7 +5,7 @@ import { recordsOf, valuesIn } from "./fragments.ts";
 import type { ChatMessage } from "./messages.ts";
 
 /** One call of the model. */
-export interface Turn {
+interface Turn {
   /** The id of its answer. */
   readonly answer: string;
   /** Where the model's pieces begin in the answer's log. The records before that replay the message so far. */

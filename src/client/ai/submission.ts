@@ -3,7 +3,7 @@ import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts
 import { Refusal } from "./responses.ts";
 
 /** The body that the AI SDK's transport posts. */
-export interface Submission {
+interface Submission {
   readonly messages: readonly ChatMessage[];
   readonly [field: string]: unknown;
 }
@@ -52,12 +52,8 @@ export function merged(
   const known = sent[knownAt];
   const index = (known && indexes.get(known.id)) ?? -1;
 
-  const questions = sent.slice(
-    Math.max(
-      knownAt,
-      sent.findLastIndex(({ role }) => role !== "user"),
-    ) + 1,
-  );
+  const answeredAt = sent.findLastIndex(({ role }) => role !== "user");
+  const questions = sent.slice(Math.max(knownAt, answeredAt) + 1);
   if (questions.length > 0) return [...(isCurrent ? all.slice(0, index + 1) : all), ...questions];
 
   const own = stored[index];

@@ -104,31 +104,23 @@ class Viewer {
 
   /** The request names the answer, so a late stop does not end the next answer. */
   async stop(): Promise<void> {
-    await this.#stop(await this.#shown);
+    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" });
+    if (!response.ok) throw await errorOf("The answer was not stopped", response);
   }
 
   async clear(): Promise<void> {
     const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, messagesParameter);
-    if (!response.ok)
-      throw new Error(`The chat was not cleared: ${response.status} ${await response.text()}`);
-  }
-
-  async #stop(shown: Shown | null): Promise<void> {
-    const response = await this.#sendAgain(shown, { method: "DELETE" });
-    if (!response.ok)
-      throw new Error(`The answer was not stopped: ${response.status} ${await response.text()}`);
+    if (!response.ok) throw await errorOf("The chat was not cleared", response);
   }
 
   /** Sends a question. It replaces an answer that this page has not shown to its end. */
   async #ask(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     // If this fails, the server refuses the question.
-    if (shown?.isComplete === false) await this.#stop(shown).catch(() => {});
+    if (shown?.isComplete === false) await this.#sendAgain(shown, { method: "DELETE" }).catch(() => {});
     init.signal?.throwIfAborted();
-    return this.#send(
-      withQuery(withQuery(url, this.#loaded), shown === null ? "" : positionQuery(shown)),
-      init,
-    );
+    const position = shown === null ? "" : positionQuery(shown);
+    return this.#send(withQuery(withQuery(url, this.#loaded), position), init);
   }
 
   /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
@@ -157,9 +149,7 @@ class Viewer {
       if (shown.isComplete) break;
       signal.throwIfAborted();
       if (response !== null && isFinal(response.status))
-        throw new Error(
-          `The rest of the answer is not available: ${response.status} ${await response.text()}`,
-        );
+        throw await errorOf("The rest of the answer is not available", response);
       if (shown.position !== position) attempt = 0;
       // At a `TypeError` with the word "network", the AI SDK resumes when the page becomes visible again.
       if (attempt === attemptsMax)
@@ -197,6 +187,9 @@ class Viewer {
 const positionQuery = (shown: Shown | null): string => `${positionParameter}=${shown?.position ?? "newest"}`;
 const withQuery = (url: string, query: string): string =>
   query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
+
+const errorOf = async (what: string, response: Response): Promise<Error> =>
+  new Error(`${what}: ${response.status} ${await response.text()}`);
 
 function shownIn(response: Response, init: RequestInit): Shown | null {
   const request = { ...init, body: null, signal: null };

@@ -104,12 +104,8 @@ function used(
 }
 
 /** Limits in words, such as "100 appends a second, 5 logs". Empty if there are none. */
-export function limitsText({
-  appendsPerSecond = null,
-  bytes = null,
-  logs = null,
-  subscriptions = null,
-}: Partial<Limits>): string {
+export function limitsText(limits: Partial<Limits>): string {
+  const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
   const texts = [
     appendsPerSecond !== null && `${count(appendsPerSecond, "append")} a second`,
     bytes !== null && size(bytes),

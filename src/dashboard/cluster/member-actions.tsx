@@ -45,7 +45,6 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
   ) : null;
 }
 
-/** Adds a node. */
 export function AddMember({ status }: ChangeProps) {
   const { refetch } = useClusterNow();
   const change = useChange(status);

@@ -11,7 +11,6 @@ interface MembersProps {
   readonly rates: readonly Rates[];
 }
 
-/** The table of the nodes. */
 export function Members({ status, rates }: MembersProps) {
   const rateMax = Math.max(1, ...rates.flatMap((rate) => [...rate.values()]));
   const rateOf = ({ id }: ClusterMember) => (

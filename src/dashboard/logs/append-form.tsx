@@ -6,7 +6,6 @@ import { useClusterNow } from "../cluster-now.tsx";
 import { useSession } from "../session.ts";
 import { Check, Failure, Field, type Fields, useSubmit } from "../widgets.tsx";
 
-/** Appends one record. */
 export function AppendForm({ log }: { readonly log: Log }) {
   const [outcome, setOutcome] = useState("");
   const waiting = useWaiting();

@@ -16,7 +16,6 @@ import { RecordsPane, useRecords } from "./records-pane.tsx";
 /** How often the facts of the log are asked for, ms. */
 const everyMs = 2_000;
 
-/** One log. */
 export function LogView({ name }: { readonly name: string }) {
   const log = useSession().client.log(name);
   const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
@@ -176,7 +175,6 @@ function LogName({ of: name }: { readonly of: string }) {
   return parts.map((part, at) => [at > 0 && <wbr key={at} />, part]);
 }
 
-/** A link to a log. */
 export function LogLink({ to: name }: { readonly to: string }) {
   return (
     <a href={logHref(name)}>

@@ -16,7 +16,6 @@ export function Logs({ rest: name }: { readonly rest: string }) {
 /** A search begins when nothing was typed for this long, ms. */
 const typingMs = 200;
 
-/** How many logs a page of the list has. */
 const pageSize = 50;
 /** How many logs one answer has, if all logs are needed. */
 const answerSize = 1_000;
@@ -29,7 +28,6 @@ type Order = keyof typeof orders;
 /** How often a page is asked for, ms: less often if the order needs all logs. Asking wakes no node. */
 const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
 
-/** A position in the list of logs. */
 interface ListPosition {
   readonly order: Order;
   /** The prefix of the names; null: the token's prefix. */

@@ -74,11 +74,9 @@ type Parser<T> = ((text: string) => T) | readonly T[];
 
 function setParser(input: Argument | Option, parse: Parser<unknown> | undefined): void {
   if (Array.isArray(parse)) input.choices(parse);
-  if (typeof parse === "function") input.argParser(input.variadic ? eachBy(parse) : parse);
-}
-
-function eachBy(parse: (text: string) => unknown) {
-  return (text: string, earlier: unknown): unknown => [earlier ?? [], parse(text)].flat();
+  if (typeof parse !== "function") return;
+  const collect = (text: string, earlier: unknown): unknown => [earlier ?? [], parse(text)].flat();
+  input.argParser(input.variadic ? collect : parse);
 }
 
 /** The value of an input with this syntax. `a...` gives a list. */
@@ -123,13 +121,11 @@ export const yes = option("-y, --yes", "do not ask");
 /** The option of a command about the nodes of one shard. */
 export const shardOption = option("--shard <ID>", "one of the cluster's shards, if it has several", shardId);
 
-/** Reads the id of a shard. */
 export function shardId(text: string): string {
   if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
   throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline shards` shows it.");
 }
 
-/** Reads a number of shards. */
 export function shardCount(text: string): (typeof shardCounts)[number] {
   const shards = shardCounts.find((count) => String(count) === text);
   if (shards !== undefined) return shards;

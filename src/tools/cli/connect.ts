@@ -88,7 +88,8 @@ export interface Target {
 /** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
 export function targetOf({ url, context }: GlobalOptions): Target {
   const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
-  const chosen = given === undefined ? chosenContext(context) : undefined;
+  const name = given === undefined ? (context ?? readContexts().current) : null;
+  const chosen = name === null ? undefined : contextNamed(name);
   const fromEnvironment = process.env.TIMBERLINE_TOKEN || undefined;
   return {
     // A getter, because `localUrl` throws for a stopped cluster, and not every command needs the address.
@@ -126,21 +127,11 @@ export function projectFolder(): string {
   return folder;
 }
 
-function chosenContext(name: string | undefined): Context | undefined {
-  const chosen = name ?? readContexts().current;
-  return chosen === null ? undefined : contextNamed(chosen);
-}
-
-/** A cluster that a user comes back to. */
-interface Context {
-  readonly url: string;
-  readonly token?: string | undefined;
-}
-
+/** The targets that the user has saved under names. */
 export interface Contexts {
   /** The context to use if none is named; null: none. */
   readonly current: string | null;
-  readonly contexts: Readonly<Record<string, Context>>;
+  readonly contexts: Readonly<Record<string, Target>>;
 }
 
 /** The file of the contexts, in the usual folder for settings. */
@@ -161,7 +152,7 @@ export function writeContexts(contexts: Contexts): void {
 }
 
 /** A context by its name. Throws `Failure` if there is none. */
-export function contextNamed(name: string): Context {
+export function contextNamed(name: string): Target {
   const { contexts } = readContexts();
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (context !== undefined) return context;

@@ -37,12 +37,8 @@ export function workOf(load: Load): Work {
   };
 }
 
-/** The work of one second: requests, rows that are not entries, and rounds of the leader's calls. */
-interface Rates {
-  readonly requests: number;
-  readonly rows: number;
-  readonly calls: number;
-}
+/** The work of one second, without the rows of entries. `calls`: rounds of the leader's calls. */
+type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 
 /** The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again. */
 function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {

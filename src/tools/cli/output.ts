@@ -39,15 +39,11 @@ export function endWithReader(): void {
  * formats it. Anyone may have written the strings in the value, so they pass through `visible` before `text` gets them.
  */
 export async function answer<T>(value: T, text: (value: T) => string): Promise<void> {
-  const lines = globalOptions.json
-    ? [value].flat().map((one) => visible(JSON.stringify(one)))
-    : [
-        text(
-          JSON.parse(JSON.stringify(value), (_, part) => (typeof part === "string" ? visible(part) : part)),
-        ),
-      ];
-  await write(lines.map((line) => `${line}\n`).join(""));
+  if (globalOptions.json) for (const one of [value].flat()) await write(`${visible(JSON.stringify(one))}\n`);
+  else await write(`${text(JSON.parse(JSON.stringify(value), escapeStrings))}\n`);
 }
+
+const escapeStrings = (_key: string, value: unknown) => (typeof value === "string" ? visible(value) : value);
 
 type Style = Parameters<typeof styleText>[0];
 

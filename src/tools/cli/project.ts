@@ -74,11 +74,7 @@ function pack(directory: string): void {
 function isFromRegistry(): boolean {
   const modules = dirname(ROOT);
   if (basename(modules) !== "node_modules") return false;
-  try {
-    const { packages } = JSON.parse(readFileSync(join(modules, ".package-lock.json"), "utf8"));
-    return !packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");
-  } catch {
-    // Only npm writes this file.
-    return true;
-  }
+  // Only npm writes this file.
+  const lock = readJson<{ packages: Record<string, { resolved?: string }> }>(`${modules}/.package-lock.json`);
+  return !lock?.packages[`node_modules/${basename(ROOT)}`]?.resolved?.startsWith("file:");
 }

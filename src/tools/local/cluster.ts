@@ -2,7 +2,6 @@ import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
-import { compatibilityDate } from "./manifest.ts";
 import { attempt, bearer } from "./requests.ts";
 import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
@@ -80,7 +79,6 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     ...options,
     name: "timberline",
     script: await workerScript(options.entryPoint),
-    compatibilityDate,
     objects: { NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
     buckets: ["ARCHIVE"],
     vars: variables(options, data),
@@ -88,7 +86,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
   });
   try {
     // The runtime has its port, so from now on the directory may hold a cluster.
-    data.keep(runtime.url);
+    data.markServing(runtime.url);
     await untilReady(runtime.url, options);
     return runtime;
   } catch (error) {
@@ -139,11 +137,8 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
  * Lists a log, which bootstraps the shards that do not exist yet. Returns whether that worked. It fails while a shard has no leader.
  */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
-  const { status, text } = await attempt(
-    new URL("/v1/logs?limit=1", url),
-    { headers: bearer(token) },
-    signal,
-  );
+  const list = new URL("/v1/logs?limit=1", url);
+  const { status, text } = await attempt(list, { headers: bearer(token) }, signal);
   if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
   return status === 200;
 }

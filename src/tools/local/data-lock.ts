@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 
 /** The description of the cluster in a data directory. */
-interface Manifest {
+interface ClusterFile {
   /** The number of nodes; null if no cluster was created yet. */
   readonly nodes: number | null;
   /** The number of shards at the bootstrap. Splits don't change it. */
@@ -22,8 +22,8 @@ export interface DataDirectory {
   /** The nodes of each shard. */
   readonly nodes: number;
   readonly shards: number;
-  /** Notes that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed. */
-  keep(url: string): void;
+  /** Records that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed. */
+  markServing(url: string): void;
   unlock(): void;
 }
 
@@ -37,13 +37,13 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
   // The directory will hold records and the admin token. If it has other files, git must go on seeing them.
   if (readdirSync(directory).length === 0) writeFileSync(join(directory, ".gitignore"), "*\n");
   const file = join(directory, "cluster.json");
-  const manifest = readJson<Manifest>(file);
+  const stored = readJson<ClusterFile>(file);
   const lock = takeFileLock(join(directory, "lock"));
   if (lock === null) {
-    const by = manifest === null ? "" : ` (process ${manifest.pid})`;
+    const by = stored === null ? "" : ` (process ${stored.pid})`;
     throw new Error(`${directory} is in use by another local cluster${by}`);
   }
-  const nodesBefore = manifest?.nodes ?? null;
+  const nodesBefore = stored?.nodes ?? null;
   const nodes = wanted ?? nodesBefore ?? 3;
   if (nodesBefore !== null && nodesBefore !== nodes) {
     lock.close();
@@ -52,22 +52,22 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
         `start it with --nodes ${nodesBefore}, or use another --data directory`,
     );
   }
-  const shards = manifest === null || nodesBefore === null ? wantedShards : manifest.shards;
+  const shards = stored === null || nodesBefore === null ? wantedShards : stored.shards;
   let kept = nodesBefore;
-  const note = (url: string | null): void =>
-    replaceJson(file, { nodes: kept, shards, pid: process.pid, url } satisfies Manifest);
-  note(null);
+  const save = (url: string | null): void =>
+    replaceJson(file, { nodes: kept, shards, pid: process.pid, url } satisfies ClusterFile);
+  save(null);
   return {
     path: directory,
     isNew: nodesBefore === null,
     nodes,
     shards,
-    keep(url) {
+    markServing(url) {
       kept = nodes;
-      note(url);
+      save(url);
     },
     unlock() {
-      note(null);
+      save(null);
       lock.close();
     },
   };
@@ -75,9 +75,9 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
 
 /** Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no cluster. */
 export function addressIn(directory: string): string | null | undefined {
-  const manifest = readJson<Manifest>(join(directory, "cluster.json"));
-  if (manifest === null || manifest.nodes === null) return undefined;
-  return manifest.url !== null && isRunning(manifest.pid) ? manifest.url : null;
+  const stored = readJson<ClusterFile>(join(directory, "cluster.json"));
+  if (stored === null || stored.nodes === null) return undefined;
+  return stored.url !== null && isRunning(stored.pid) ? stored.url : null;
 }
 
 function isRunning(pid: number): boolean {

@@ -18,5 +18,8 @@ export function manifest(): Manifest {
   return JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8")) as Manifest;
 }
 
+export const howToInstall = (tool: string): string =>
+  `npm install --save-dev ${tool}@${manifest().devDependencies[tool]}`;
+
 /** A local cluster behaves like a cluster that is deployed with this date. It repeats wrangler.toml, which the package does not have. */
 export const compatibilityDate = "2026-10-20";

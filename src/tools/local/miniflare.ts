@@ -1,7 +1,6 @@
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { manifest } from "./manifest.ts";
+import { howToInstall } from "./manifest.ts";
 
 type MiniflareModule = typeof import("miniflare");
 
@@ -15,14 +14,10 @@ const MAJOR_MIN = 5;
 export function loadMiniflare(): MiniflareModule {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
   const parents = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
-  const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN) ?? null;
-  const file = found === null ? null : resolveFrom(found, "miniflare");
-  if (file === null) {
-    const { wrangler } = manifest().devDependencies;
-    throw new Error(`A local cluster needs wrangler: npm install --save-dev wrangler@${wrangler}`);
-  }
+  const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN);
+  if (!found) throw new Error(`A local cluster needs wrangler: ${howToInstall("wrangler")}`);
   // It is CommonJS. An `import` would first read all of its 4 MB twice more, to find its format and its exports.
-  return createRequire(file)(file);
+  return createRequire(found)("miniflare");
 }
 
 /** The file that `name` resolves to for a module at `parent`; null if there is none. */
@@ -34,10 +29,8 @@ export function resolveFrom(parent: string, name: string): string | null {
   }
 }
 
-/** The major version of the Miniflare that a module at this place would import; 0 if there is none. */
+/** The major version of the Miniflare that a module at `parent` would import; 0 if there is none. */
 function versionAt(parent: string): number {
   const file = resolveFrom(parent, "miniflare/package.json");
-  if (file === null) return 0;
-  const { version } = JSON.parse(readFileSync(file, "utf8")) as { version: string };
-  return Number.parseInt(version, 10);
+  return file === null ? 0 : Number.parseInt(createRequire(parent)(file).version, 10);
 }

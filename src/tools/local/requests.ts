@@ -1,4 +1,5 @@
 import { setTimeout } from "node:timers/promises";
+import type { Leadership } from "../../client/cluster.ts";
 import { distancePath, type RegionFault } from "../distance/protocol.ts";
 import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
 
@@ -61,11 +62,6 @@ const LEADER_TIMEOUT_MS = 30_000;
 
 type Headers = Readonly<Record<string, string>>;
 
-export interface Leadership {
-  readonly leader: number;
-  readonly term: number;
-}
-
 /** Waits for a leader, and returns it. `query` may choose a shard. Throws if that takes too long. */
 export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
   const deadline = performance.now() + LEADER_TIMEOUT_MS;
@@ -99,8 +95,9 @@ export async function moveLeadership(url: string, node: number, headers: Headers
   });
 }
 
-/** Controls the strict runtime under a local cluster. Its calls are not billed, and wake no object. */
-export class Platform {
+/** The client of a wrapper around a local cluster. Each of its control routes answers with the wrapper's `State`. */
+abstract class Control<State> {
+  protected abstract readonly path: string;
   readonly #url: string;
   readonly #token: string | undefined;
 
@@ -110,75 +107,65 @@ export class Platform {
     this.#token = token;
   }
 
+  protected ask(method: string, route: string, body: string | null = null): Promise<State> {
+    return askOnce(new URL(this.path + route, this.#url), this.#token, { method, body });
+  }
+}
+
+/** Controls the strict runtime under a local cluster. Its calls are not billed, and wake no object. */
+export class Platform extends Control<Usage> {
+  protected readonly path = controlPath;
+
   usage(): Promise<Usage> {
-    return this.#ask("GET", "usage", null);
+    return this.ask("GET", "usage");
   }
 
   /** Sets all of the usage to 0, which renews the budgets. */
   async beginDay(): Promise<void> {
-    await this.#ask("DELETE", "usage", null);
+    await this.ask("DELETE", "usage");
   }
 
   /** Replaces all conditions. */
   async set(conditions: Conditions): Promise<void> {
-    await this.#ask("PUT", "conditions", JSON.stringify(conditions));
+    await this.ask("PUT", "conditions", JSON.stringify(conditions));
   }
 
   /** Resets the objects as a deployment of new code does: one after the other, in the order of their first start. */
   async update(apartMs: number): Promise<void> {
-    await this.#ask("POST", "update", String(apartMs));
+    await this.ask("POST", "update", String(apartMs));
   }
 
   /** Gives the object of this name, such as `main/1`, a second instance at its next event. */
   async move(name: string): Promise<void> {
-    await this.#ask("POST", "move", name);
-  }
-
-  #ask(method: string, path: string, body: string | null): Promise<Usage> {
-    return askOnce(new URL(controlPath + path, this.#url), this.#token, { method, body });
+    await this.ask("POST", "move", name);
   }
 }
 
 /** Controls the simulated distance of a local cluster whose variable `DISTANT` is "on". A restart of the process forgets it all. */
-export class Distance {
-  readonly #url: string;
-  readonly #token: string | undefined;
-
-  /** `token`: the admin token, if the cluster has one. */
-  constructor(url: string, token?: string) {
-    this.#url = url;
-    this.#token = token;
-  }
+export class Distance extends Control<{ readonly calls: Record<string, number> }> {
+  protected readonly path = distancePath;
 
   async fault(region: string, fault: RegionFault): Promise<void> {
-    await this.#ask("PUT", `faults/${region}`, fault);
+    await this.ask("PUT", `faults/${region}`, fault);
   }
 
   /** Ends a fault. What still hangs arrives now. */
   async heal(region: string): Promise<void> {
-    await this.#ask("DELETE", `faults/${region}`, null);
+    await this.ask("DELETE", `faults/${region}`);
   }
 
   /** Restarts all objects of a region at once. */
   async restart(region: string): Promise<void> {
-    await this.#ask("POST", `restart/${region}`, null);
+    await this.ask("POST", `restart/${region}`);
   }
 
   /** `scale` multiplies all delays. `jitter` multiplies each by a random factor from 1 up to `factor`. At most 3. */
   async set(name: "scale" | "jitter", factor: number): Promise<void> {
-    await this.#ask("PUT", name, String(factor));
+    await this.ask("PUT", name, String(factor));
   }
 
   /** The calls to objects so far, by the path of their URL. */
   async calls(): Promise<Record<string, number>> {
-    return (await this.#ask("GET", "", null)).calls;
-  }
-
-  #ask(
-    method: string,
-    path: string,
-    body: string | null,
-  ): Promise<{ readonly calls: Record<string, number> }> {
-    return askOnce(new URL(distancePath + path, this.#url), this.#token, { method, body });
+    return (await this.ask("GET", "")).calls;
   }
 }

@@ -6,6 +6,7 @@ import { basename, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { MiniflareOptions } from "miniflare";
 import { type Conditions, refusalNotice } from "../strict/rules.ts";
+import { compatibilityDate } from "./manifest.ts";
 import { loadMiniflare } from "./miniflare.ts";
 import { modulesOf } from "./worker-script.ts";
 
@@ -22,7 +23,6 @@ export interface RuntimeOptions {
   readonly name: string;
   /** One bundled module. */
   readonly script: string;
-  readonly compatibilityDate: string;
   /** Binding name to class name. */
   readonly objects: Readonly<Record<string, string>>;
   /** The binding names of buckets, if it has any. */
@@ -97,6 +97,7 @@ function withoutSignalHandlers<T>(create: () => T): T {
 async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   const { name, objects, buckets = [], onLog = printLog } = options;
   const classes = Object.values(objects);
+  const ownObject = { type: "durable-object", worker: name };
   return {
     host: HOST,
     port: 0,
@@ -115,14 +116,14 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
       {
         config: {
           name,
-          compatibilityDate: options.compatibilityDate,
+          compatibilityDate,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
           manifest: await modulesOf(options.script, classes, options.vars.DISTANT === "on", options.strict),
-          env: {
-            ...textBindings(options.vars),
-            ...objectBindings(name, objects),
-            ...Object.fromEntries(buckets.map((bucket) => [bucket, { type: "r2" as const, name: bucket }])),
-          },
+          env: Object.fromEntries([
+            ...Object.entries(options.vars).map(([key, value]) => [key, { type: "text", value }]),
+            ...Object.entries(objects).map(([key, exportName]) => [key, { ...ownObject, exportName }]),
+            ...buckets.map((bucket) => [bucket, { type: "r2", name: bucket }]),
+          ]),
           exports: Object.fromEntries(
             classes.map((className) => [className, { type: "durable-object", storage: "sqlite" }]),
           ),
@@ -142,17 +143,6 @@ function printLog({ level, message }: Logged): void {
   if (level === "error" || level === "warn") console.error(message);
   else console.log(message);
 }
-
-const textBindings = (vars: RuntimeOptions["vars"]) =>
-  Object.fromEntries(Object.entries(vars).map(([key, value]) => [key, { type: "text" as const, value }]));
-
-const objectBindings = (worker: string, objects: RuntimeOptions["objects"]) =>
-  Object.fromEntries(
-    Object.entries(objects).map(([binding, exportName]) => [
-      binding,
-      { type: "durable-object" as const, worker, exportName },
-    ]),
-  );
 
 /** The guard's script. In the installed package it is compiled, like this file. */
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, it } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
-import { compatibilityDate } from "../../../src/tools/local/manifest.ts";
 import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { scenarios } from "../scenarios/scenarios.ts";
@@ -31,7 +30,7 @@ describe("in workerd", () => {
   let worker: Runtime;
   beforeAll(async () => {
     const script = await bundleWorker(join(import.meta.dirname, "worker-entry.ts"));
-    const options = { name: "client", script, compatibilityDate, objects: {}, vars: {} };
+    const options = { name: "client", script, objects: {}, vars: {} };
     worker = await startRuntime({ ...options, data: directory, port: 0 });
   });
   afterAll(async () => {

@@ -10,7 +10,7 @@ test("a data directory keeps the number of shards with which it first served", (
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const start = (shards: number | undefined, serves: boolean): number => {
     const data = lockDataDirectory(directory, null, shards);
-    if (serves) data.keep("http://127.0.0.1:8787");
+    if (serves) data.markServing("http://127.0.0.1:8787");
     data.unlock();
     return data.shards;
   };

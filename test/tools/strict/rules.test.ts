@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
-import { compatibilityDate } from "../../../src/tools/local/manifest.ts";
 import { Platform } from "../../../src/tools/local/requests.ts";
 import { startRuntime } from "../../../src/tools/local/runtime.ts";
 import { failures, refusalNotice, refusals } from "../../../src/tools/strict/rules.ts";
@@ -16,7 +15,6 @@ const logged: string[] = [];
 const { url, stop } = await startRuntime({
   name: "offender",
   script: await bundleWorker(join(import.meta.dirname, "worker/worker.ts")),
-  compatibilityDate,
   objects: { OBJECTS: "Offender" },
   buckets: ["BUCKET"],
   vars: { ADMIN_TOKEN: "secret" },

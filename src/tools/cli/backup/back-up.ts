@@ -12,10 +12,10 @@ import { Failure, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
-import { type Report, reportOn } from "./salvage.ts";
+import { reportOn } from "./salvage.ts";
 import { momentOf, shardsIn, timeOf } from "./sections-in.ts";
 
-export interface BackupOptions {
+interface BackupOptions {
   /** An earlier backup: only what came after it is written. */
   readonly since?: string;
   readonly salvage?: true;
@@ -35,7 +35,7 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
     if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
     const earlier = since === undefined ? [] : await shardsIn(since);
     const shards = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
-    await tell(path, shards, salvage && (await reportOn(path)));
+    await printResult(path, shards, salvage);
   } finally {
     lock.close();
     // Remove the lock file only once the backup is complete: another process may have it open.
@@ -87,7 +87,8 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
   throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
 }
 
-async function tell(path: string, shards: readonly WholeShard[], report: Report | undefined): Promise<void> {
+async function printResult(path: string, shards: readonly WholeShard[], salvage?: true): Promise<void> {
+  const report = salvage && (await reportOn(path));
   const { size: bytes } = await stat(path);
   const cluster = shards[0]?.head.shard;
   const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };

@@ -52,7 +52,7 @@ async function digestOf(path: string): Promise<string> {
   return hash.digest("hex").slice(0, 16);
 }
 
-export interface ImportTarget {
+interface ImportTarget {
   readonly name: string;
   /** Names the file, like `from` of `Restored`. */
   readonly from: string;

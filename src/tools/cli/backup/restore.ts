@@ -22,7 +22,7 @@ import { answer, resumable, withProgress } from "../output.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
 
-export interface RestoreOptions {
+interface RestoreOptions {
   readonly verify?: true;
   readonly log?: string;
   readonly as?: string;
@@ -46,25 +46,21 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   if (selection === null)
     throw new Failure(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
   const found = summaryOf(contents, selection);
-  const rest = log === undefined ? subscriptionsText(found, subscriptions) : "";
-  const aged = keepAll ? "" : agedText(selection);
-  const text = (): string =>
-    `${textOf(found, momentText(until, contents))}${hiddenText(selection)}${gapText(selection)}${aged}${rest}`;
+  const warnings = warningsOf(found, selection, options);
+  const text = (): string => [headline(found, momentText(until, contents)), ...warnings].join("\n");
   if (verify) return answer(found, () => `${files} is whole. ${text()}`);
-  const client = connect();
+  const { timberline, connection } = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
-  const tails = await tailsOf(client.timberline, from, wanted, as ?? null);
+  const tails = await tailsOf(timberline, from, wanted, as ?? null);
   const steps = stepsOf(() => sectionsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
   await resumable(async () => {
-    await withProgress("Restoring", (progress) =>
-      sendSteps(client.connection, steps, progress, found.records),
-    );
+    await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     if (log === undefined)
-      for (const [prefix, limits] of contents.limits) await client.timberline.cluster().limit(prefix, limits);
-    if (subscriptions) await restoreSubscriptions(client.timberline, contents);
+      for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
+    if (subscriptions) await restoreSubscriptions(timberline, contents);
   });
-  await assertRestored(client.timberline, survivingNames(selection, keepAll), as ?? null);
+  await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
@@ -111,54 +107,34 @@ const restoredText = (name: string, { incomplete, lost }: Summary): string =>
 const momentText = ({ index, time: last }: Moment, { shards }: Contents): string =>
   Number.isFinite(index) ? `index ${index}` : timeOf(shards, last);
 
-function textOf({ cluster, logs, records, incomplete, lost }: Summary, moment: string): string {
-  const lines = [
-    `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`,
+const headline = ({ cluster, logs, records }: Summary, moment: string): string =>
+  `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
+
+/** What does not come back as the user may expect it. */
+function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
+  const { incomplete, lost, subscriptions } = summary;
+  const names = (logs: typeof targets): string => logs.map(({ name }) => name).join(", ");
+  const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
+  const gaps = targets.flatMap(({ log, name, state }) => (log.hasGap ? `${name} at ${state.earliest}` : []));
+  const aged = targets.filter(({ log, state: { createdAt, retention, expiresAt } }) => {
+    const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
+    return !options.keepAll && !log.deleted && firstLoss <= Date.now();
+  });
+  return [
     incomplete.length > 0 &&
       `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
     lost &&
       `The salvage lacks all logs of shard ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
-  ];
-  return lines.filter(Boolean).join("\n");
+    hidden.length > 0 &&
+      `These logs get a second name, because another shard had a log with theirs: ${names(hidden)}.`,
+    gaps.length > 0 && `These logs begin after records that the salvage lacks: ${gaps.join(", ")}.`,
+    aged.length > 0 &&
+      `By their settings, these logs at once drop the records that are too old by now: ${names(aged)}. To keep them, restore with --keep-all, under another name or into a new cluster.`,
+    options.log === undefined &&
+      subscriptions.length > 0 &&
+      `Its subscriptions ${options.subscriptions ? "too" : "come back only with --subscriptions"}: ${subscriptions.join(", ")}.`,
+  ].filter((line) => typeof line === "string");
 }
-
-/** Names the logs that get a second name. */
-function hiddenText({ targets }: Selection): string {
-  const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
-  if (hidden.length === 0) return "";
-  return `\nThese logs get a second name, because another shard had a log with theirs: ${hidden.map(({ name }) => name).join(", ")}.`;
-}
-
-/** Names the logs of a salvage that lose the records before a gap. */
-function gapText({ targets }: Selection): string {
-  const cut = targets
-    .filter(({ log }) => log.hasGap)
-    .map(({ name, state }) => `${name} at ${state.earliest}`);
-  return cut.length === 0
-    ? ""
-    : `\nThese logs begin after records that the salvage lacks: ${cut.join(", ")}.`;
-}
-
-/** Names the logs that may lose records as soon as they are restored. */
-function agedText({ targets }: Selection): string {
-  const now = Date.now();
-  const aged = targets.filter(({ log, state: { createdAt, retention, expiresAt } }) => {
-    const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
-    return !log.deleted && firstLoss <= now;
-  });
-  if (aged.length === 0) return "";
-  return `\nBy their settings, these logs at once drop the records that are too old by now: ${aged.map(({ name }) => name).join(", ")}. To keep them, restore with --keep-all, under another name or into a new cluster.`;
-}
-
-function subscriptionsText({ subscriptions }: Summary, areRestored: boolean): string {
-  if (subscriptions.length === 0) return "";
-  const verb = areRestored
-    ? "Its subscriptions too"
-    : "Its subscriptions come back only with --subscriptions";
-  return `\n${verb}: ${subscriptions.join(", ")}.`;
-}
-
-type LogsByName = ReadonlyMap<string, FoundLog>;
 
 /**
  * Creates the subscriptions of a backup again, each with its tenant and positions. Their logs must exist. A subscription whose id is
@@ -175,7 +151,7 @@ async function restoreSubscriptions(
     if (taken.has(id)) continue;
     const saved = decodeSubscription(metadata);
     try {
-      await make(timberline.subscription(id), saved, byName);
+      await recreate(timberline.subscription(id), saved, byName);
     } catch (error) {
       const isInvalid = error instanceof TimberlineError && [400, 409].includes(error.problem.status);
       if (!isInvalid && !isProblem(error, "quota-exceeded")) throw error;
@@ -186,10 +162,10 @@ async function restoreSubscriptions(
     throw new Failure(`The logs are there, but not these subscriptions: ${refused.join(", ")}.`);
 }
 
-async function make(
+async function recreate(
   subscription: Subscription,
   { configuration, links, prefix, limits }: SavedSubscription,
-  logs: LogsByName,
+  logs: ReadonlyMap<string, FoundLog>,
 ): Promise<void> {
   const { pattern, streams } = configuration;
   const from = new Map(links.map((link) => [link.path, firstUnacked(link, logs.get(link.path))]));

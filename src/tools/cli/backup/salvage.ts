@@ -16,8 +16,6 @@ export async function reportOn(path: string) {
   return { facts: { salvaged: shards }, text: lines.join("\n") };
 }
 
-export type Report = Awaited<ReturnType<typeof reportOn>>;
-
 function factsOf({ head, end }: WholeShard, { losses, logs }: Contents) {
   const { shard: name, salvagedFrom: from = "leader" } = head;
   return {

@@ -96,8 +96,12 @@ export async function tailsOf(
     if (restored?.from === from) tails.set(name, tail);
     else others.push(name);
   const conflict = tails.size === 0 ? others[0] : others.find((name) => wanted.has(name));
-  if (conflict !== undefined) throw new Failure(inTheWayText(conflict, only), exitCodes.refused);
-  return tails;
+  if (conflict === undefined) return tails;
+  const reason =
+    only === null
+      ? `the cluster has a log ${conflict} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`
+      : `there is a log ${conflict} already. Choose another name.`;
+  throw new Failure(`Nothing was done: ${reason}`, exitCodes.refused);
 }
 
 /** Throws `Failure` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
@@ -120,9 +124,4 @@ async function* existingLogs(timberline: Timberline, only: string | null): Async
   } catch (error) {
     if (!isProblem(error, "log-not-found")) throw error;
   }
-}
-
-function inTheWayText(name: string, only: string | null): string {
-  if (only !== null) return `Nothing was done: there is a log ${name} already. Choose another name.`;
-  return `Nothing was done: the cluster has a log ${name} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`;
 }

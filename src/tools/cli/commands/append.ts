@@ -33,14 +33,8 @@ export const append = command({
     const inputs = await inputsOf(paths);
     const { connection, timberline } = connect();
     const onCreated = (): void => say(`Created the log ${log}.`);
-    const target = {
-      connection,
-      log,
-      id: id ?? randomId(),
-      ...terms,
-      onCreated,
-      isMixed: format === "records",
-    };
+    const isMixed = format === "records";
+    const target = { connection, log, id: id ?? randomId(), ...terms, onCreated, isMixed };
     // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
     const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
     const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);

@@ -23,12 +23,7 @@ export const consumers = commandSet(
           consumers.push({ ...consumer, left: Math.max(0, tail - consumer.position) });
         await answer(consumers, (shown) => {
           if (shown.length === 0) return `${name} has no consumers.`;
-          const rows = shown.map((one) => [
-            one.name,
-            one.position,
-            one.left,
-            one.lease ? leaseText(one.lease) : "",
-          ]);
+          const rows = shown.map((one) => [one.name, one.position, one.left, leaseText(one.lease)]);
           return table(["consumer", "position", "records left", "worker"], rows);
         });
         say(trimmedText(consumers, earliest));
@@ -85,6 +80,5 @@ async function show(log: Log, consumer: ConsumerState): Promise<void> {
   say(trimmedText([consumer], described?.earliest ?? 0));
 }
 
-function leaseText({ holder, until }: NonNullable<ConsumerState["lease"]>): string {
-  return `${holder}, until ${time(until)}`;
-}
+const leaseText = (lease: ConsumerState["lease"]): string =>
+  lease === null ? "" : `${lease.holder}, until ${time(lease.until)}`;

@@ -17,7 +17,7 @@ export const context = commandSet("Save clusters under names, and choose among t
       const { url } = globalOptions;
       if (url === undefined) throw misuse("--url is missing: the address of the cluster.");
       const token = await secretFrom(process.env.TIMBERLINE_TOKEN, stdin);
-      await keep({
+      await save({
         current: name,
         contexts: { ...readContexts().contexts, [name]: { url, token } },
       });
@@ -30,7 +30,7 @@ export const context = commandSet("Save clusters under names, and choose among t
     takes: { name: saved },
     async run({ name }) {
       contextNamed(name);
-      await keep({ ...readContexts(), current: name });
+      await save({ ...readContexts(), current: name });
     },
   }),
 
@@ -44,12 +44,12 @@ export const context = commandSet("Save clusters under names, and choose among t
       contextNamed(name);
       const { current, contexts } = readContexts();
       const { [name]: _forgotten, ...others } = contexts;
-      await keep({ current: current === name ? null : current, contexts: others });
+      await save({ current: current === name ? null : current, contexts: others });
     },
   }),
 });
 
-async function keep(contexts: Contexts): Promise<void> {
+async function save(contexts: Contexts): Promise<void> {
   writeContexts(contexts);
   await listContexts(contexts);
 }

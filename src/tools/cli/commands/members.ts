@@ -58,7 +58,7 @@ export const members = commandSet("Add, remove and replace nodes while the clust
 });
 
 /** The status of a cluster. Throws `Failure` at a limit of the account: it may last for hours, and each poll uses up more. */
-export async function statusOf(cluster: Cluster, shard: string | undefined): Promise<ClusterStatus> {
+export async function statusOf(cluster: Cluster, shard?: string): Promise<ClusterStatus> {
   const status = await cluster.status({ shard });
   if (status.accountLimit !== undefined) throw new Failure(healthOf(status).text);
   return status;
@@ -90,7 +90,7 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
   if (from === to)
     throw misuse("Name two different regions. `timberline members replace` keeps a node's region.");
   const cluster = connect().timberline.cluster();
-  const status = await statusOf(cluster, undefined);
+  const status = await statusOf(cluster);
   say(misplacedText([to]));
   const move = async ({ id, configuration, members }: ShardSummary): Promise<void> => {
     const remove = members.filter(({ region }) => region === from).map((member) => member.id);
@@ -110,7 +110,7 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
       `Some nodes may still be in ${from}. Run the same command again: it does only what is left.`,
     );
   // A split takes the regions that its shard had when it began, and the new shard is listed only when it has the logs.
-  const missed = shardsIn(await statusOf(cluster, undefined))
+  const missed = shardsIn(await statusOf(cluster))
     .flatMap(({ id, split }) => [id, split?.into ?? id])
     .find((id) => !shardsIn(status).some((moved) => moved.id === id));
   if (missed !== undefined)

@@ -28,7 +28,7 @@ const split = command({
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
-    const shard = id ?? widest(shardsIn(await statusOf(cluster, undefined)));
+    const shard = id ?? widest(shardsIn(await statusOf(cluster)));
     const { into } = await cluster.split({ shard });
     say(`The split of shard ${shard} has begun, and ends by itself: you may interrupt this.`);
     const shards = await untilOver(cluster, shard, into);
@@ -82,7 +82,7 @@ function widest(shards: readonly ShardSummary[]): string {
 /** Tells how a split goes on, until it is complete or cancelled. Returns the shards that the cluster has then. */
 async function untilOver(cluster: Cluster, shard: string, into: string): Promise<readonly ShardSummary[]> {
   for (let told = ""; ; await setTimeout(pollMs)) {
-    const status = await statusOf(cluster, undefined);
+    const status = await statusOf(cluster);
     const both = shardsIn(status).filter(({ id }) => id === shard || id === into);
     // Only a leader is certain to know the last step.
     const isOver = both.every(({ leader, split }) => leader !== null && split?.into !== into);

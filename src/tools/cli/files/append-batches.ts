@@ -113,12 +113,8 @@ async function appendOnce(
     if (!isProblem(error, "batch-trimmed")) throw error;
     // The batch's position is known only if no other writer could come between.
     const { expectedSeq: start = null } = target;
-    return {
-      start,
-      end: start === null ? null : start + records.length,
-      closed: error.problem.closed,
-      duplicate: true,
-    };
+    const end = start === null ? null : start + records.length;
+    return { start, end, closed: error.problem.closed, duplicate: true };
   }
 }
 

@@ -15,13 +15,9 @@ const standardInput: Input = { name: "the input", isFile: false };
 
 /** The inputs at these paths. `-`, or no path at all, is the standard input. */
 export async function inputsOf(paths: readonly string[]): Promise<readonly Input[]> {
-  if (paths.length === 0) return [standardInput];
-  return Promise.all(
-    paths.map(async (name) => {
-      if (name === "-") return standardInput;
-      return { name, isFile: (await assertFile(name)).isFile() };
-    }),
-  );
+  const inputOf = async (name: string) =>
+    name === "-" ? standardInput : { name, isFile: (await assertFile(name)).isFile() };
+  return paths.length === 0 ? [standardInput] : Promise.all(paths.map(inputOf));
 }
 
 /** Throws `Failure` if the path does not exist, or is a directory. */

@@ -29,7 +29,15 @@ export interface Outgoing {
   readonly gainsNewline?: boolean;
 }
 
-type Headers = Readonly<Record<string, string>>;
+/** A line of the API's NDJSON, without its `json`. A snapshot has `before` in place of `seq`. */
+export interface RecordLine {
+  readonly seq?: number;
+  readonly before?: number;
+  readonly timestamp: number;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly data?: string;
+  readonly base64?: string;
+}
 
 /** The header of a record whose input did not end with a newline. `read` adds no newline after such a record. */
 const lineEnd = { name: "line-end", none: "none" };
@@ -57,11 +65,7 @@ export async function* recordsOf(
 
 /** The original bytes of a record, with its newline if it had one. `line` is the record in the form of the API. */
 export function bytesIn(line: string): Buffer {
-  const { headers, data, base64 } = JSON.parse(line) as {
-    readonly headers?: Headers;
-    readonly data?: string;
-    readonly base64?: string;
-  };
+  const { headers, data, base64 } = JSON.parse(line) as RecordLine;
   const bytes = base64 === undefined ? Buffer.from(data ?? jsonIn(line)) : Buffer.from(base64, "base64");
   return headers?.[lineEnd.name] === lineEnd.none ? bytes : Buffer.concat([bytes, newline]);
 }
@@ -92,11 +96,8 @@ function sameRecord(line: Line): Outgoing {
   if (typeof (data ?? base64 ?? "") !== "string")
     throw new Failure(`Line ${line.number} is not a record: data and base64 are texts.`);
   const rest = JSON.stringify({ data, base64, headers });
-  if (json === null) return { text: rest, bytes: line.bytes.length };
-  return {
-    text: `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`,
-    bytes: line.bytes.length,
-  };
+  const text = json === null ? rest : `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`;
+  return { text, bytes: line.bytes.length };
 }
 
 /** The JSON value of a line. Throws `Failure`, which ends with `advice`. */
@@ -149,11 +150,7 @@ export function jsonLines(lines: readonly Line[]): readonly Line[] {
     byteOrderMark.equals(line.bytes.subarray(0, length))
       ? { ...line, bytes: line.bytes.subarray(length) }
       : line;
-  return lines.map(unmarked).filter((line) => !isBlank(line));
-}
-
-function isBlank({ bytes }: Line): boolean {
-  return bytes.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d);
+  return lines.map(unmarked).filter(({ bytes }) => blanksEnd(bytes, 0) < bytes.length);
 }
 
 async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {

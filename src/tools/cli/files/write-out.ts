@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { visible, visibleLines } from "../../../client/wording/text.ts";
 import { Failure } from "../failure.ts";
 import { styled } from "../output.ts";
-import { bytesIn } from "./records.ts";
+import { bytesIn, type RecordLine } from "./records.ts";
 
 /** Writes to a file, or to the standard output. A file is created or replaced only when all chunks are written. */
 export async function writeOut(
@@ -18,21 +18,16 @@ export async function writeOut(
   const source = Readable.from(chunks, { objectMode: true });
   // If nothing can be read, nothing is written.
   await once(source, "readable");
-  if (path === undefined) await pipeline(source, process.stdout, { end: false });
-  else if (await isSpecial(path)) await pipeline(source, createWriteStream(path));
-  else await replace(await realpath(path).catch(() => path), source);
-}
-
-/** Whether a path is a pipe, a device or the like, which no new file may replace. */
-async function isSpecial(path: string): Promise<boolean> {
+  if (path === undefined) return pipeline(source, process.stdout, { end: false });
   const found = await stat(path).catch(() => null);
-  return found !== null && !found.isFile();
+  // No new file may replace a pipe, a device or the like.
+  if (found?.isFile() === false) return pipeline(source, createWriteStream(path));
+  await replace(await realpath(path).catch(() => path), source, found?.mode);
 }
 
-async function replace(path: string, source: Readable): Promise<void> {
+async function replace(path: string, source: Readable, mode: number | undefined): Promise<void> {
   const partial = `${path}.partial`;
   // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted run is removed first.
-  const mode = (await stat(path).catch(() => null))?.mode;
   await rm(partial, { force: true });
   try {
     await pipeline(source, createWriteStream(partial, { flush: true, mode }));
@@ -57,17 +52,8 @@ export function shown(lines: readonly string[], format: OutputFormat, isOnTermin
 }
 
 function withPosition(line: string, isOnTerminal: boolean): readonly Buffer[] {
-  const {
-    before,
-    seq = `snapshot before ${before}`,
-    timestamp,
-    headers = {},
-  } = JSON.parse(line) as {
-    readonly before?: number;
-    readonly seq?: number;
-    readonly timestamp: number;
-    readonly headers?: Readonly<Record<string, string>>;
-  };
+  const record: RecordLine = JSON.parse(line);
+  const { seq = `snapshot before ${record.before}`, timestamp, headers = {} } = record;
   const named = Object.entries(headers).map(([name, value]) => ` ${name}=${value}`);
   const position = styled("dim", visible(`${seq} ${new Date(timestamp).toISOString()}${named.join("")}`));
   const bytes = shown([line], "text", isOnTerminal);

@@ -18,13 +18,8 @@ export async function cache({ client, signal }: Trial): Promise<readonly Finding
     if ((await cachedTail()) === tail) continue;
     await pause(staleMs, signal);
     const isFresh = (await cachedTail()) === tail;
-    return [
-      checked(
-        "cache",
-        isFresh,
-        `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(staleMs)} later`,
-      ),
-    ];
+    const result = `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(staleMs)} later`;
+    return [checked("cache", isFresh, result)];
   }
   return [checked("cache", false, `kept none of ${attemptsMax} pages`)];
 }

@@ -2,14 +2,14 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { randomId } from "../../../client/appending.ts";
 import { backoffMs, pause, within } from "../../../client/pause.ts";
-import { compatibilityDate } from "../../local/manifest.ts";
+import { compatibilityDate, howToInstall } from "../../local/manifest.ts";
 import { bearer } from "../../local/requests.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost.ts";
 import { describeError, Failure } from "../failure.ts";
 import { say } from "../output.ts";
 import { Account } from "./account.ts";
-import { findTool, howToInstall, runTool, type Secrets, type Stage, type TrialWorker } from "./stage.ts";
+import { findTool, runTool, type Secrets, type Stage, type TrialWorker } from "./stage.ts";
 
 const wranglerTimeoutMs = 300_000;
 const removalAttempts = 3;
@@ -17,32 +17,33 @@ const removalAttempts = 3;
 /** The variables that would make wrangler deploy under another name. */
 const renaming = /^(WRANGLER_CI_|CLOUDFLARE_ENV$)/i;
 
+/** What `wrangler whoami --json` prints. */
 interface Login {
-  readonly id: string;
-  readonly name: string;
+  readonly accounts: readonly { readonly id: string; readonly name: string }[];
+  readonly email?: string;
 }
 
 /** The trial Worker in an account, under a name that no other Worker has. The user can't choose that name. */
 export class CloudflareStage implements Stage {
   readonly title = "At Cloudflare";
   readonly name = `timberline-rehearsal-${randomId()}`;
+  readonly #removal = `npx wrangler delete --name ${this.name}`;
   readonly #directory: string;
+  readonly #outputFile: string;
   readonly #secrets: Secrets;
   #accountId = "";
   #mayExist = false;
 
   constructor(directory: string, secrets: Secrets) {
     this.#directory = directory;
+    this.#outputFile = join(directory, "output.ndjson");
     this.#secrets = secrets;
   }
 
   /** Finds the account, and returns its name. It changes nothing. */
   async logIn(): Promise<string> {
     await this.#write("wrangler.json", { name: this.name });
-    const { accounts, email } = JSON.parse(await this.#wrangler("whoami", "--json")) as {
-      readonly accounts: readonly Login[];
-      readonly email?: string;
-    };
+    const { accounts, email } = JSON.parse(await this.#wrangler("whoami", "--json")) as Login;
     const wanted = process.env.CLOUDFLARE_ACCOUNT_ID;
     const [account, other] = accounts.filter(({ id }) => !wanted || id === wanted);
     if (account === undefined || other !== undefined) {
@@ -71,11 +72,11 @@ export class CloudflareStage implements Stage {
     });
     await this.#write("secrets.json", { ADMIN_TOKEN: token });
     signal.throwIfAborted();
-    say(`If this program is killed, remove the Worker yourself: ${this.#removal()}`);
+    say(`If this program is killed, remove the Worker yourself: ${this.#removal}`);
     // Even a failed deployment may have uploaded the Worker.
     this.#mayExist = true;
     await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
-    const lines = (await readFile(this.#outputFile(), "utf8")).trim().split("\n");
+    const lines = (await readFile(this.#outputFile, "utf8")).trim().split("\n");
     const url = lines.map((line) => JSON.parse(line)).find(({ type }) => type === "deploy")?.targets?.[0];
     if (typeof url !== "string") throw new Error("Wrangler named no address of the Worker.");
     return url;
@@ -97,15 +98,11 @@ export class CloudflareStage implements Stage {
           .catch(() => true);
         if (this.#mayExist && attempt === removalAttempts)
           throw new Error(
-            `The Worker may still exist. Remove it: \`${this.#removal()}\`. ${describeError(error)}`,
+            `The Worker may still exist. Remove it: \`${this.#removal}\`. ${describeError(error)}`,
           );
         await pause(backoffMs(attempt + 2));
       }
     }
-  }
-
-  #removal(): string {
-    return `npx wrangler delete --name ${this.name}`;
   }
 
   /** The account with a fresh token. The token of a login expires, so each use asks wrangler again. */
@@ -113,10 +110,8 @@ export class CloudflareStage implements Stage {
     const printed = await this.#wrangler("auth", "token", "--json");
     const { token, key, email } = credentialsIn(printed);
     const secret = this.#secrets.keep(token ?? key);
-    return new Account(
-      this.#accountId,
-      token ? bearer(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email },
-    );
+    const headers = token ? bearer(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email };
+    return new Account(this.#accountId, headers);
   }
 
   /**
@@ -128,7 +123,7 @@ export class CloudflareStage implements Stage {
     if (tool === null) throw new Failure(`A rehearsal needs wrangler: ${howToInstall("wrangler")}`);
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !renaming.test(name))),
-      WRANGLER_OUTPUT_FILE_PATH: this.#outputFile(),
+      WRANGLER_OUTPUT_FILE_PATH: this.#outputFile,
       // Wrangler's log has all that it prints, also the account's token.
       WRANGLER_LOG_PATH: join(this.#directory, "wrangler.log"),
       WRANGLER_LOG: "log",
@@ -143,10 +138,6 @@ export class CloudflareStage implements Stage {
     if (isOk) return stdout;
     const advice = args[0] === "whoami" ? "Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN. " : "";
     throw new Failure(`wrangler ${args[0]} failed. ${advice}${stderr}`.trim());
-  }
-
-  #outputFile(): string {
-    return join(this.#directory, "output.ndjson");
   }
 
   #write(name: string, json: object): Promise<void> {

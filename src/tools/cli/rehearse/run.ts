@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { rounded, span } from "../../../client/wording/text.ts";
-import { compatibilityDate } from "../../local/manifest.ts";
 import { Platform } from "../../local/requests.ts";
 import { type Runtime, startRuntime } from "../../local/runtime.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
@@ -17,7 +16,7 @@ import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
 import { throughputAppends } from "./timings.ts";
 
-export interface RehearseOptions extends Plan {
+interface RehearseOptions extends Plan {
   readonly yes?: true;
   readonly local?: true;
   readonly output?: string;
@@ -87,7 +86,6 @@ export class LocalStage implements Stage {
     this.#runtime = await startRuntime({
       name: "rehearsal",
       script,
-      compatibilityDate,
       objects: trialObjects,
       vars: { ...vars, ADMIN_TOKEN: token },
       data: join(this.#directory, "data"),

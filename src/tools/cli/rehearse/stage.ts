@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -102,19 +102,8 @@ export function findTool(name: string): string | null {
   return resolveFrom(join(process.cwd(), "package.json"), file) ?? resolveFrom(import.meta.url, file);
 }
 
-export const howToInstall = (name: string): string =>
-  `npm install --save-dev ${name}@${manifest().devDependencies[name]}`;
-
-interface RunOptions {
-  readonly cwd: string;
-  readonly env: NodeJS.ProcessEnv;
-  readonly signal: AbortSignal;
-  /** The terminal's Ctrl-C does not reach the tool. */
-  readonly detached?: boolean;
-}
-
 /** Runs the program of a tool to its end. Without a shell, so that it works in the same way on Windows. */
-export async function runTool(tool: string, args: readonly string[], options: RunOptions) {
+export async function runTool(tool: string, args: readonly string[], options: SpawnOptions) {
   const { name, bin } = JSON.parse(readFileSync(tool, "utf8"));
   const child = spawn(process.execPath, [join(dirname(tool), bin[name]), ...args], {
     ...options,

@@ -3,7 +3,8 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { checked, type Finding, findTool, howToInstall, notRun, runTool, type Trial } from "./stage.ts";
+import { howToInstall } from "../../local/manifest.ts";
+import { checked, type Finding, findTool, notRun, runTool, type Trial } from "./stage.ts";
 
 const suiteName = "@durable-streams/server-conformance-tests";
 const what = "public suite";

@@ -62,9 +62,8 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
     }
     const leader = await leaderOf(trial);
     if (region !== null) {
-      parts.push(
-        `slowest of ${burstAppends} in a session ${rounded(await probe(trial, { region, op: "burst" }))} ms`,
-      );
+      const burstMs = await probe(trial, { region, op: "burst" });
+      parts.push(`slowest of ${burstAppends} in a session ${rounded(burstMs)} ms`);
       parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
     }
     findings.push(
