@@ -1,7 +1,7 @@
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
-import { ClusterPoller, HealthBanner } from "./cluster-now.tsx";
+import { ClusterPoller, HealthBanner } from "./cluster-state.tsx";
 import { useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";

@@ -1,7 +1,7 @@
 import type { SubscriptionListed } from "../client/subscription.ts";
 import { wokenBy } from "../client/wording/subscriptions.ts";
 import { span, visible } from "../client/wording/text.ts";
-import { useClusterNow } from "./cluster-now.tsx";
+import { useClusterState } from "./cluster-state.tsx";
 import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import { type Column, Failure, Table } from "./widgets.tsx";
@@ -9,7 +9,7 @@ import { type Column, Failure, Table } from "./widgets.tsx";
 /** The view of the subscriptions. Their list needs the leader, so it is read only on demand, and when their health changes. */
 export function Subscriptions() {
   const { client } = useSession();
-  const unhealthy = useClusterNow().value?.unhealthySubscriptions ?? [];
+  const unhealthy = useClusterState().value?.unhealthySubscriptions ?? [];
   const { value, error, refetch } = useQuery(
     (signal) => client.subscriptions({ signal }),
     unhealthy.map(({ id, state }) => `${id} ${state}`).join(),

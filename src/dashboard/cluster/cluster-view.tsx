@@ -1,6 +1,6 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
-import { HealthBanner, nodeTimeoutMs, ShardChoice, useClusterNow } from "../cluster-now.tsx";
+import { HealthBanner, nodeTimeoutMs, ShardChoice, useClusterState } from "../cluster-state.tsx";
 import { historyHook, type Polled, type Query, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
@@ -24,7 +24,7 @@ const useRates = historyHook(withRates);
 
 /** The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of the chosen shard. */
 export function ClusterView() {
-  const { value: whole, error, shard } = useClusterNow();
+  const { value: whole, error, shard } = useClusterState();
   const chosen = useShardStatus();
   const { value: status } = chosen;
   const changes = useChanges(status, shard);
@@ -75,7 +75,7 @@ export function ClusterView() {
 /** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
 function useShardStatus(): Partial<Query<ClusterStatus | undefined>> {
   const { client } = useSession();
-  const { value: whole, shard } = useClusterNow();
+  const { value: whole, shard } = useClusterState();
   const { value, error } = useQuery(
     async (signal) =>
       shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeTimeoutMs, signal }),

@@ -3,7 +3,7 @@ import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-
 import { toleranceText } from "../../client/wording/health.ts";
 import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { count } from "../../client/wording/text.ts";
-import { useClusterNow } from "../cluster-now.tsx";
+import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton, type Fields, Menu } from "../widgets.tsx";
 
@@ -15,7 +15,7 @@ interface ChangeProps {
 export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
   const { id, region, state, role, part } = member;
   const { client, allows } = useSession();
-  const { refetch } = useClusterNow();
+  const { refetch } = useClusterState();
   const change = useChange(status);
   const isChanging = status.configuration?.state !== "stable";
   const others = status.members.filter((other) => other !== member);
@@ -46,7 +46,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
 }
 
 export function AddMember({ status }: ChangeProps) {
-  const { refetch } = useClusterNow();
+  const { refetch } = useClusterState();
   const change = useChange(status);
   const add = {
     name: "Add a node",
@@ -83,7 +83,7 @@ interface RegionFieldProps {
 }
 
 function RegionField({ others, proposed }: RegionFieldProps) {
-  const regions = regionsWithin[useClusterNow().value?.jurisdiction ?? "none"];
+  const regions = regionsWithin[useClusterState().value?.jurisdiction ?? "none"];
   const used = others.map(({ region }) => elsewhere[region] ?? region);
   const usable = regions.filter((region) => !(region in elsewhere));
   const groups = {

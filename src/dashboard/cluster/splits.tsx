@@ -1,14 +1,14 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { shardsIn } from "../../client/wording/health.ts";
 import { progressIn, splitExplanation } from "../../client/wording/splits.ts";
-import { useClusterNow } from "../cluster-now.tsx";
+import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton } from "../widgets.tsx";
 
 /** Splits the shard whose nodes the status shows. */
 export function SplitShard({ status }: { readonly status: ClusterStatus }) {
   const { client, allows } = useSession();
-  const { refetch } = useClusterNow();
+  const { refetch } = useClusterState();
   const { shard, split, configuration } = status;
   const change = {
     name: "Split",
@@ -22,7 +22,7 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
 
 /** How far the splits of all shards are. It says nothing that may no longer be true. */
 export function SplitProgress() {
-  const { value: status, isCurrent } = useClusterNow();
+  const { value: status, isCurrent } = useClusterState();
   const texts = isCurrent && status !== undefined ? progressIn(shardsIn(status)) : [];
   if (texts.length === 0) return null;
   return (

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { AppendOptions } from "../../client/appending.ts";
 import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
-import { useClusterNow } from "../cluster-now.tsx";
+import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { Check, Failure, Field, type Fields, useSubmit } from "../widgets.tsx";
 
@@ -59,7 +59,7 @@ export function AppendForm({ log }: { readonly log: Log }) {
 /** What an append waits for, as far as the dashboard knows. The client retries the append for a minute. */
 function useWaiting(): string {
   const { offlineSince } = useSession();
-  const { isLeaderless } = useClusterNow();
+  const { isLeaderless } = useClusterState();
   if (offlineSince !== null) return "Not confirmed yet: the API does not answer. The dashboard tries again.";
   if (isLeaderless) return "Not confirmed yet: the cluster has no leader. The dashboard tries again.";
   return "Waiting until a majority of the nodes has it …";

@@ -5,7 +5,7 @@ import type { LogDescription } from "../../client/log-description.ts";
 import type { Position } from "../../client/reading.ts";
 import { count } from "../../client/wording/text.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
-import { useClusterNow } from "../cluster-now.tsx";
+import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { Check, Failure, submitTo } from "../widgets.tsx";
 import { contains, RecordItem, type ShownRecord, shownOf } from "./record-item.tsx";
@@ -100,7 +100,7 @@ function Paging({ records, kind, description: { earliest, tail }, go }: RecordsV
 /** Whether new records appear by themselves, as far as the dashboard knows. */
 function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: RecordsView) {
   const { offlineSince } = useSession();
-  const { isLeaderless } = useClusterNow();
+  const { isLeaderless } = useClusterState();
   if (isClosed) return <span class="state">closed</span>;
   if (kind !== "live") return <span class="state">{kind === "paused" ? "paused" : "not live"}</span>;
   if (offlineSince !== null) return <span class="state warning">not connected</span>;

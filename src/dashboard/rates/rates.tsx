@@ -1,4 +1,4 @@
-import { ShardChoice, useClusterNow } from "../cluster-now.tsx";
+import { ShardChoice, useClusterState } from "../cluster-state.tsx";
 import { historyHook, type Polled, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { Failure } from "../widgets.tsx";
@@ -13,7 +13,7 @@ const everyMs = 1_000;
 /** The work of the cluster, as it happens. Of several shards it shows the chosen one. */
 export function Rates() {
   const { client } = useSession();
-  const { shard } = useClusterNow();
+  const { shard } = useClusterState();
   const { value: scrape, error } = useQuery(
     async (signal) => new Scrape(await client.cluster().metrics({ signal }), shard),
     shard,

@@ -1,6 +1,6 @@
 import { DurableObject } from "cloudflare:workers";
 import { Activity, account, overlay, type Placement } from "./account.ts";
-import { Caller, depthHeader, placed } from "./caller.ts";
+import { depthHeader, IoContext, placed } from "./io-context.ts";
 import { failures } from "./rules.ts";
 import { type Access, strictStorage } from "./storage.ts";
 
@@ -72,7 +72,7 @@ class Instance<E extends object> {
   started: Promise<unknown> = Promise.resolve();
   readonly #real: DurableObjectState;
   readonly #activity = new Activity();
-  readonly #caller: Caller<E>;
+  readonly #io: IoContext<E>;
   readonly #object: DurableObject<unknown>;
   /** For each event in progress: a function that makes the event fail. */
   readonly #events = new Set<(error: Error) => void>();
@@ -83,20 +83,18 @@ class Instance<E extends object> {
     placement.activity?.abandon();
     Object.assign(placement, { activity: this.#activity, updateAt: null, isMoved: false });
     this.#real = real;
-    this.#caller = new Caller(env, this.#activity);
+    this.#io = new IoContext(env, this.#activity);
     const state = this.#state(placement);
-    this.#object = this.#caller.enter(0, () =>
-      withState(real, state, (ctx) => new Program(ctx, this.#caller.env)),
-    );
+    this.#object = this.#io.enter(0, () => withState(real, state, (ctx) => new Program(ctx, this.#io.env)));
   }
 
   serve<T>(request: Request | null, handle: Handle<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
-    if (request !== null) this.#caller.adopt(request.signal);
+    if (request !== null) this.#io.adopt(request.signal);
     this.#events.add(reject);
     const served = this.#activity.until(promise).finally(() => this.#events.delete(reject));
     const depth = Number(request?.headers.get(depthHeader) ?? 0);
-    this.#caller.enter(depth, () => handle(this.#object)).then(resolve, reject);
+    this.#io.enter(depth, () => handle(this.#object)).then(resolve, reject);
     return served;
   }
 
@@ -113,7 +111,7 @@ class Instance<E extends object> {
   /** Ends this instance, and not its successor. */
   abort(...how: Parameters<DurableObjectState["abort"]>): void {
     this.#activity.abandon();
-    this.#caller.isStopped = true;
+    this.#io.isStopped = true;
     if (this.#successor === null) this.#real.abort(...how);
     else
       for (const fail of this.#events) fail(Object.assign(new Error(how[0]), { durableObjectReset: true }));

@@ -5,7 +5,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { account, overlay } from "./account.ts";
 import { SimulatedCache } from "./cache.ts";
-import { Caller, watchGlobals } from "./caller.ts";
+import { IoContext, watchGlobals } from "./io-context.ts";
 import { type Conditions, controlPath, limits, mayControl, type Rule } from "./rules.ts";
 
 export { strictObject } from "./object.ts";
@@ -81,8 +81,8 @@ export function strictCache<E extends object>(Program: CachedClass<E>): CachedCl
 
 function invoke<E extends object, T>(env: E, run: (env: E) => T): T {
   account.used.workerRequests += 1;
-  const caller = new Caller(env, null);
-  return caller.enter(0, () => run(caller.env));
+  const io = new IoContext(env, null);
+  return io.enter(0, () => run(io.env));
 }
 
 /** Cloudflare's own answer, if the request does not reach the Worker. */

@@ -1,6 +1,6 @@
 import { pause } from "../../../client/pause.ts";
 import { span } from "../../../client/wording/text.ts";
-import { checked, type Finding, type Trial } from "./stage.ts";
+import { checked, type Finding, type Trial } from "./trial.ts";
 
 /** A little more than the two seconds that a cached read may be old, ms. */
 const staleMs = 2_500;

@@ -1,8 +1,8 @@
 import { pause } from "../../../client/pause.ts";
 import { rounded } from "../../../client/wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
-import { type Finding, measured, notRun, type Trial } from "./stage.ts";
 import { fallsAsleep, leaderOf, pollMs, probe, statusOf } from "./timings.ts";
+import { type Finding, measured, notRun, type Trial } from "./trial.ts";
 
 /** How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without events. */
 const outageMs = 5_000;

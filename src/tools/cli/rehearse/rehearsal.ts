@@ -8,10 +8,18 @@ import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
 import { pauses, splitPause } from "./pauses.ts";
-import { checked, type Finding, notRun, type Plan, type Secrets, type Stage, type Trial } from "./stage.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
 import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
+import {
+  checked,
+  type Deployment,
+  type Finding,
+  notRun,
+  type Plan,
+  type Secrets,
+  type Trial,
+} from "./trial.ts";
 
 /** How long a new address at workers.dev may take to reach its Worker, ms. */
 const readyTimeoutMs = 180_000;
@@ -20,7 +28,7 @@ const readyPollMs = 1_000;
 const stepTimeoutMs = 1_200_000;
 
 interface Context {
-  readonly stage: Stage;
+  readonly deployment: Deployment;
   /** For temporary files. */
   readonly directory: string;
   readonly secrets: Secrets;
@@ -31,7 +39,7 @@ type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
 /** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
 export async function rehearse(plan: Plan, context: Context): Promise<readonly Finding[]> {
-  const { stage, secrets, signal } = context;
+  const { deployment, secrets, signal } = context;
   const findings: Finding[] = [];
   try {
     say("Starting the trial cluster.");
@@ -47,7 +55,7 @@ export async function rehearse(plan: Plan, context: Context): Promise<readonly F
   }
   try {
     say("Removing the trial cluster.");
-    await stage.close();
+    await deployment.close();
     findings.push(checked("removal", true, "nothing is left"));
   } catch (error) {
     findings.push(checked("removal", false, sentenceOf(error)));
@@ -59,10 +67,10 @@ export async function rehearse(plan: Plan, context: Context): Promise<readonly F
  * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest step is last,
  * because it may use up a free plan.
  */
-function stepsOf({ stage, directory }: Context): Readonly<Record<string, Step>> {
+function stepsOf({ deployment, directory }: Context): Readonly<Record<string, Step>> {
   return {
     "writers and live readers": steadyLoad,
-    billed: (trial) => bill(trial, stage),
+    billed: (trial) => bill(trial, deployment),
     "round trips": roundTrips,
     latency: latencies,
     cache,
@@ -75,9 +83,9 @@ function stepsOf({ stage, directory }: Context): Readonly<Record<string, Step>> 
   };
 }
 
-async function start(plan: Plan, { stage, secrets, signal }: Context): Promise<Trial> {
+async function start(plan: Plan, { deployment, secrets, signal }: Context): Promise<Trial> {
   const token = secrets.keep(randomBytes(32).toString("hex"));
-  const url = await stage.open(
+  const url = await deployment.open(
     { script: await trialScript(), vars: { REGIONS: plan.regions.join(",") }, token },
     signal,
   );
@@ -116,11 +124,11 @@ function ended(what: string, error: unknown, interrupt: AbortSignal): Finding {
   return interrupt.aborted ? notRun(what, "interrupted") : checked(what, false, sentenceOf(error));
 }
 
-async function bill(trial: Trial, stage: Stage): Promise<readonly Finding[]> {
+async function bill(trial: Trial, deployment: Deployment): Promise<readonly Finding[]> {
   const { members } = await statusOf(trial);
   const model = steadyWork(trial, Math.max(1, ...members.map(({ roundTripMs = 0 }) => roundTripMs)));
   try {
-    return billFindings(await stage.billed(steadyAppends(trial), trial.signal), model);
+    return billFindings(await deployment.billed(steadyAppends(trial), trial.signal), model);
   } catch (error) {
     trial.signal.throwIfAborted();
     // The cluster is not at fault if a login may not read the analytics.

@@ -9,12 +9,12 @@ import { freeDay } from "../../strict/rules.ts";
 import { fullPriceOf, prices, rowsOfEntry, type Work } from "../cost.ts";
 import { exitCodes } from "../failure.ts";
 import { answer, confirm, say, table } from "../output.ts";
-import { CloudflareStage } from "./cloudflare-stage.ts";
+import { CloudflareDeployment } from "./cloudflare.ts";
 import { rehearse } from "./rehearsal.ts";
-import { type Finding, type Plan, reportText, Secrets, type Stage, type TrialWorker } from "./stage.ts";
 import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
 import { throughputAppends } from "./timings.ts";
+import { type Deployment, type Finding, type Plan, reportText, Secrets, type TrialWorker } from "./trial.ts";
 
 interface RehearseOptions extends Plan {
   readonly yes?: true;
@@ -38,17 +38,17 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
   process.stderr.on("error", () => undefined);
   const secrets = new Secrets();
   if (findSuite() === null) say(suiteAdvice());
-  const stage = options.local
-    ? new LocalStage(directory)
-    : await agreed(new CloudflareStage(directory, secrets), options);
+  const deployment = options.local
+    ? new LocalDeployment(directory)
+    : await agreed(new CloudflareDeployment(directory, secrets), options);
   const { output = `rehearsal-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}.md` } = options;
   // A file that can't be written must be noticed before anything is paid for.
   writeFileSync(output, "", { flag: "wx" });
   stop = new AbortController();
   const { signal } = stop;
-  const findings = await rehearse(options, { stage, directory, secrets, signal });
+  const findings = await rehearse(options, { deployment, directory, secrets, signal });
   try {
-    writeFileSync(output, reportText(stage.title, findings));
+    writeFileSync(output, reportText(deployment.title, findings));
   } finally {
     await answer(findings, tableOf);
   }
@@ -57,12 +57,12 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
   else if (signal.aborted) process.exitCode = exitCodes.interrupted;
 }
 
-async function agreed(stage: CloudflareStage, options: RehearseOptions): Promise<Stage> {
-  const account = await stage.logIn();
-  say(`This deploys the Worker ${stage.name} to the account "${account}", and removes it at the end.`);
+async function agreed(deployment: CloudflareDeployment, options: RehearseOptions): Promise<Deployment> {
+  const account = await deployment.logIn();
+  say(`This deploys the Worker ${deployment.name} to the account "${account}", and removes it at the end.`);
   say(estimateText(options));
   await confirm("The account pays for it.", options.yes);
-  return stage;
+  return deployment;
 }
 
 const tableOf = (findings: readonly Finding[]): string =>
@@ -72,7 +72,7 @@ const tableOf = (findings: readonly Finding[]): string =>
   );
 
 /** The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of production. */
-export class LocalStage implements Stage {
+export class LocalDeployment implements Deployment {
   readonly title = "On one machine, under the strict runtime";
   readonly #directory: string;
   #runtime: Runtime | null = null;

@@ -5,7 +5,7 @@ import { recordBytes } from "../../rehearsal/protocol.ts";
 import { fullPriceOf, type Work, workOf } from "../cost.ts";
 import { sentenceOf } from "../failure.ts";
 import { steadily } from "../measure.ts";
-import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./trial.ts";
 
 const appendsPerS = 4;
 

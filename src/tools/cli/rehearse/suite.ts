@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { howToInstall } from "../../local/manifest.ts";
-import { checked, type Finding, findTool, notRun, runTool, type Trial } from "./stage.ts";
+import { checked, type Finding, findTool, notRun, runTool, type Trial } from "./trial.ts";
 
 const suiteName = "@durable-streams/server-conformance-tests";
 const what = "public suite";

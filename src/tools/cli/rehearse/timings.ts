@@ -12,8 +12,8 @@ import {
   trialPaths,
 } from "../../rehearsal/protocol.ts";
 import { type Measured, measure } from "../measure.ts";
-import { checked, type Finding, measured, type Plan, type Trial } from "./stage.ts";
 import { collect, differenceOf, type Entry } from "./steady-load.ts";
+import { checked, type Finding, measured, type Plan, type Trial } from "./trial.ts";
 
 /** Each latency is the median of this many requests. */
 const samples = 9;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { Hono } from "hono";
 import { onTestFinished } from "vitest";
-import type { TrialWorker } from "../../../../src/tools/cli/rehearse/stage.ts";
+import type { TrialWorker } from "../../../../src/tools/cli/rehearse/trial.ts";
 
 export const accountId = "0123456789abcdef0123456789abcdef";
 export const accountToken = "token-of-the-account";

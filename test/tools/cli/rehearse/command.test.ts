@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "smol-toml";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { CloudflareStage } from "../../../../src/tools/cli/rehearse/cloudflare-stage.ts";
-import { LocalStage } from "../../../../src/tools/cli/rehearse/run.ts";
-import { Secrets } from "../../../../src/tools/cli/rehearse/stage.ts";
+import { CloudflareDeployment } from "../../../../src/tools/cli/rehearse/cloudflare.ts";
+import { LocalDeployment } from "../../../../src/tools/cli/rehearse/run.ts";
+import { Secrets } from "../../../../src/tools/cli/rehearse/trial.ts";
 import { trialScript, workerScript } from "../../../../src/tools/local/worker-script.ts";
 import { trialPaths } from "../../../../src/tools/rehearsal/protocol.ts";
 import { entry, Run } from "../program.ts";
@@ -94,7 +94,7 @@ describe("timberline rehearse", () => {
 
   test("uses the Worker that it deployed, which admits nobody else, and reports what it has at Ctrl-C", async () => {
     const cloudflare = new Cloudflare();
-    const edge = new LocalStage(project());
+    const edge = new LocalDeployment(project());
     onTestFinished(() => edge.close());
     const statuses: number[] = [];
     cloudflare.afterUpload = async (uploaded) => {
@@ -120,8 +120,8 @@ describe("timberline rehearse", () => {
   });
 });
 
-describe("the stage at Cloudflare", () => {
-  async function stageAt(cloudflare: Cloudflare, wrangler: "stand-in" | "real" = "stand-in") {
+describe("the deployment at Cloudflare", () => {
+  async function deploymentAt(cloudflare: Cloudflare, wrangler: "stand-in" | "real" = "stand-in") {
     const directory = project();
     const quiet = {
       XDG_CONFIG_HOME: directory,
@@ -132,19 +132,19 @@ describe("the stage at Cloudflare", () => {
       vi.stubEnv(name, value);
     if (wrangler === "stand-in") vi.spyOn(process, "cwd").mockReturnValue(directory);
     onTestFinished(() => void vi.unstubAllEnvs().restoreAllMocks());
-    const stage = new CloudflareStage(join(directory, "temporary"), new Secrets());
-    await stage.logIn();
-    return stage;
+    const deployment = new CloudflareDeployment(join(directory, "temporary"), new Secrets());
+    await deployment.logIn();
+    return deployment;
   }
 
   test("works with the real wrangler, also where a variable names another Worker", async () => {
     const cloudflare = new Cloudflare();
     vi.stubEnv("WRANGLER_CI_OVERRIDE_NAME", "production").stubEnv("CLOUDFLARE_ENV", "live");
-    const stage = await stageAt(cloudflare, "real");
-    const url = await stage.open({ ...worker, script: await trialScript() }, never);
-    await stage.close();
-    expect(cloudflare.changes).toEqual([`upload ${stage.name}`, `delete ${stage.name}`]);
-    expect(url).toBe(`https://${stage.name}.acme.workers.dev`);
+    const deployment = await deploymentAt(cloudflare, "real");
+    const url = await deployment.open({ ...worker, script: await trialScript() }, never);
+    await deployment.close();
+    expect(cloudflare.changes).toEqual([`upload ${deployment.name}`, `delete ${deployment.name}`]);
+    expect(url).toBe(`https://${deployment.name}.acme.workers.dev`);
     const usual = parse(readFileSync("wrangler.toml", "utf8"));
     expect(cloudflare.metadata).not.toHaveProperty("migrations");
     expect(cloudflare.metadata).toMatchObject({
@@ -160,30 +160,30 @@ describe("the stage at Cloudflare", () => {
 
   test("touches no Worker unless its name was certainly free", async () => {
     const cloudflare = new Cloudflare();
-    const stage = await stageAt(cloudflare);
-    cloudflare.workers.add(stage.name);
-    await expect(stage.open(worker, never)).rejects.toThrow("exists already");
+    const deployment = await deploymentAt(cloudflare);
+    cloudflare.workers.add(deployment.name);
+    await expect(deployment.open(worker, never)).rejects.toThrow("exists already");
     cloudflare.lookUp = () => new Response("a proxy's page", { status: 404 });
-    await expect(stage.open(worker, never)).rejects.toThrow("answered: 404");
-    await stage.close();
+    await expect(deployment.open(worker, never)).rejects.toThrow("answered: 404");
+    await deployment.close();
     expect(cloudflare.changes).toEqual([]);
   });
 
   test("tries a removal again, says what is left, and accepts that the Worker is gone", async () => {
     const cloudflare = new Cloudflare();
-    const stage = await stageAt(cloudflare);
-    await stage.open(worker, never);
+    const deployment = await deploymentAt(cloudflare);
+    await deployment.open(worker, never);
     cloudflare.refusedDeletions = 3;
-    await expect(stage.close()).rejects.toThrow(`npx wrangler delete --name ${stage.name}`);
+    await expect(deployment.close()).rejects.toThrow(`npx wrangler delete --name ${deployment.name}`);
     expect(cloudflare.refusedDeletions).toBe(0);
-    cloudflare.workers.delete(stage.name);
-    await stage.close();
+    cloudflare.workers.delete(deployment.name);
+    await deployment.close();
   });
 
   test("does not guess which of two accounts pays", async () => {
     const cloudflare = new Cloudflare();
     cloudflare.accounts.push({ id: "other", name: "Other" });
-    await expect(stageAt(cloudflare)).rejects.toThrow("Set CLOUDFLARE_ACCOUNT_ID");
+    await expect(deploymentAt(cloudflare)).rejects.toThrow("Set CLOUDFLARE_ACCOUNT_ID");
   });
 });
 

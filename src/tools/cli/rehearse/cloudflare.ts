@@ -9,7 +9,7 @@ import type { Work } from "../cost.ts";
 import { describeError, Failure } from "../failure.ts";
 import { say } from "../output.ts";
 import { Account } from "./account.ts";
-import { findTool, runTool, type Secrets, type Stage, type TrialWorker } from "./stage.ts";
+import { type Deployment, findTool, runTool, type Secrets, type TrialWorker } from "./trial.ts";
 
 const wranglerTimeoutMs = 300_000;
 const removalAttempts = 3;
@@ -24,7 +24,7 @@ interface Login {
 }
 
 /** The trial Worker in an account, under a name that no other Worker has. The user can't choose that name. */
-export class CloudflareStage implements Stage {
+export class CloudflareDeployment implements Deployment {
   readonly title = "At Cloudflare";
   readonly name = `timberline-rehearsal-${randomId()}`;
   readonly #removal = `npx wrangler delete --name ${this.name}`;

@@ -30,8 +30,8 @@ export interface TrialWorker {
 }
 
 /** Where the trial Worker runs: at Cloudflare, or on this machine. */
-export interface Stage {
-  /** The stage's name in the report. */
+export interface Deployment {
+  /** The deployment's name in the report. */
   readonly title: string;
   /** Starts the Worker, and returns its address. */
   open(worker: TrialWorker, signal: AbortSignal): Promise<string>;

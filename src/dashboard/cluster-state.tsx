@@ -15,7 +15,7 @@ const lateMs = 5_000;
  * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this to show the cluster's
  * health, or that something is live.
  */
-interface ClusterNow extends Query<ClusterStatus> {
+interface ClusterState extends Query<ClusterStatus> {
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
   /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
@@ -25,12 +25,12 @@ interface ClusterNow extends Query<ClusterStatus> {
   readonly chooseShard: (id: string) => void;
 }
 
-const Now = createContext<ClusterNow | null>(null);
+const StateContext = createContext<ClusterState | null>(null);
 
-export function useClusterNow(): ClusterNow {
-  const now = useContext(Now);
-  if (now === null) throw new Error("Nothing above this component watches the cluster.");
-  return now;
+export function useClusterState(): ClusterState {
+  const state = useContext(StateContext);
+  if (state === null) throw new Error("Nothing above this component watches the cluster.");
+  return state;
 }
 
 interface PollerProps {
@@ -59,13 +59,15 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
   return (
-    <Now.Provider value={{ ...query, isCurrent, isLeaderless, shard, chooseShard }}>{children}</Now.Provider>
+    <StateContext.Provider value={{ ...query, isCurrent, isLeaderless, shard, chooseShard }}>
+      {children}
+    </StateContext.Provider>
   );
 }
 
 /** Chooses the shard whose nodes the views show, if the cluster has several. */
 export function ShardChoice() {
-  const { value: status, shard, chooseShard } = useClusterNow();
+  const { value: status, shard, chooseShard } = useClusterState();
   if (status?.shards === undefined) return null;
   return (
     <select
@@ -90,7 +92,7 @@ interface HealthBannerProps {
 /** How the cluster is, and what to do. It says nothing that may no longer be true. */
 export function HealthBanner({ elections }: HealthBannerProps) {
   const { offlineSince } = useSession();
-  const { value: status, isCurrent, isLeaderless, shard } = useClusterNow();
+  const { value: status, isCurrent, isLeaderless, shard } = useClusterState();
   if (offlineSince !== null)
     return (
       <p role="alert" class="notice bad">

@@ -5,7 +5,7 @@ import { failures, limits } from "./rules.ts";
 /** Tells an object the depth of the call that it receives. */
 export const depthHeader = "Strict-Depth";
 
-const CALLER = Symbol("caller");
+const IO_CONTEXT = Symbol("io");
 
 /** The longest pause before the first retry. It doubles with each further one. */
 const backoffMs = 500;
@@ -13,7 +13,7 @@ const backoffMs = 500;
 type StubOptions = DurableObjectNamespaceGetDurableObjectOptions;
 
 /** What workerd calls an I/O context: one request of the Worker, or one instance of an object with all its events. */
-export class Caller<E extends object = object> {
+export class IoContext<E extends object = object> {
   /** The bindings, wrapped so that they enforce the rules. */
   readonly env: E;
   /** Null for the Worker, whose time is not billed. */
@@ -28,7 +28,7 @@ export class Caller<E extends object = object> {
   constructor(env: E, activity: Activity | null) {
     this.activity = activity;
     const bindings = Object.entries(env).map(([name, binding]) => [name, this.#binding(binding)]);
-    this.env = { ...Object.fromEntries(bindings), [CALLER]: this };
+    this.env = { ...Object.fromEntries(bindings), [IO_CONTEXT]: this };
   }
 
   /** Runs an event. All calls from now on count as calls of this event, whatever causes them. */
@@ -153,30 +153,30 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
 }
 
 /** The runtime carries the `env` of `withEnv` through awaits and timers. */
-const currentCaller = (): Caller | undefined => Reflect.get(currentEnv, CALLER);
+const currentIo = (): IoContext | undefined => Reflect.get(currentEnv, IO_CONTEXT);
 
-/** Puts `fetch` and `setTimeout` under the rules of the caller that uses them. */
+/** Puts `fetch` and `setTimeout` under the rules of the I/O context that uses them. */
 export function watchGlobals(): void {
   const { fetch, setTimeout, clearTimeout } = globalThis;
   Object.assign(globalThis, {
     fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response> {
       const send = () => fetch(input, init);
       const signal = init?.signal ?? (input instanceof Request ? input.signal : null);
-      return currentCaller()?.connect("fetches", send, signal) ?? send();
+      return currentIo()?.connect("fetches", send, signal) ?? send();
     },
     setTimeout(run: (...parameters: unknown[]) => void, ms?: number, ...parameters: unknown[]) {
-      const caller = currentCaller();
-      if (!caller?.activity) return setTimeout(run, ms, ...parameters);
-      const { activity } = caller;
+      const io = currentIo();
+      if (!io?.activity) return setTimeout(run, ms, ...parameters);
+      const { activity } = io;
       const timer = setTimeout(() => {
         activity.end(timer);
-        if (!caller.isStopped) run(...parameters);
+        if (!io.isStopped) run(...parameters);
       }, ms);
       activity.begin(timer);
       return timer;
     },
     clearTimeout(timer: number | null): void {
-      currentCaller()?.activity?.end(timer);
+      currentIo()?.activity?.end(timer);
       clearTimeout(timer);
     },
   });
