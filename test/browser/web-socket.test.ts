@@ -45,17 +45,6 @@ async function textsOf(page: Page, reader: number, count: number): Promise<reado
   return (await found.jsonValue()) as readonly string[];
 }
 
-test("a page follows a log over a WebSocket", async () => {
-  await scene.admin.append("spoken", { id: "writer", seq: 0 }, "before");
-  const { page, errors } = await scene.browser.open(scene.allowed);
-  expect(await openSocket(page, `${scene.records("spoken")}?from=earliest`)).toBe("timberline.v1");
-  expect(await textsOf(page, 0, 1)).toEqual(["before"]);
-  await scene.admin.append("spoken", { id: "writer", seq: 1 }, "after");
-  expect(await textsOf(page, 0, 2)).toEqual(["before", "after"]);
-  expect(errors).toEqual([]);
-  await page.close();
-});
-
 test("a page of any origin appends and follows in one session: its token says what it may do", async () => {
   const from = await scene.admin.tail("spoken");
   for (const [round, origin] of [scene.allowed, scene.foreign].entries()) {

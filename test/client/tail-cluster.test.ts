@@ -13,10 +13,16 @@ import { followWhileLeadersCrash, readersEnd } from "./scenarios/live-readers.ts
 
 const cluster = useCluster();
 
-describe.each(["websocket", "events", "poll"] as const)("a live reader by %s", (via) => {
-  it("sees each record once and in order while leaders crash", () =>
-    followWhileLeadersCrash({ via })({ url: cluster.url }));
+// `runtimes/` runs these two scenarios in the other ways.
+it.each(["events", "poll"] as const)(
+  "a live reader by %s sees each record once and in order while leaders crash",
+  (via) => followWhileLeadersCrash({ via })({ url: cluster.url }),
+);
 
+it("a live reader by poll ends with its log, or its loop", () =>
+  readersEnd({ via: "poll" })({ url: cluster.url }));
+
+describe.each(["websocket", "events", "poll"] as const)("a live reader by %s", (via) => {
   it("sees each record once and in order while connections are cut anywhere", async () => {
     // Short pauses between attempts.
     const random = vi.spyOn(Math, "random").mockReturnValue(0.02);
@@ -35,8 +41,6 @@ describe.each(["websocket", "events", "poll"] as const)("a live reader by %s", (
     proxy.stop();
     random.mockRestore();
   });
-
-  it("ends with its log, or its loop", () => readersEnd({ via })({ url: cluster.url }));
 
   it("says once that it has caught up, after the loop has handled the snapshot and all older records", async () => {
     const log = await longLog(`caught-up-${via}`);

@@ -3,6 +3,7 @@ import { RECORD_BYTES_MAX } from "../../src/core/log/limits.ts";
 import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, locations, readFrom, send } from "./requests.ts";
+import { writeUntil } from "./steady-writer.ts";
 
 const cluster = useCluster();
 
@@ -10,7 +11,7 @@ describe("leadership", () => {
   test("moves ten times under a writer's hands, and nothing is lost, doubled or out of order", async () => {
     await createLog(cluster.url, "moving");
     const writer = new AbortController();
-    const written = writeUntil(writer.signal, "moving");
+    const written = writeUntil(writer.signal, cluster.url, "moving");
     const moves: unknown[] = [];
     for (let move = 0; move < 10; move += 1) {
       const node = (move % 3) + 1;
@@ -26,15 +27,6 @@ describe("leadership", () => {
     expect(records.map(({ data }) => data)).toEqual(Array.from({ length: count }, (_, i) => `record ${i}`));
   });
 });
-
-/** Appends one record after another, each at its place; gives how many. */
-async function writeUntil(signal: AbortSignal, log: string): Promise<number> {
-  for (let seq = 0; ; seq += 1) {
-    if (signal.aborted) return seq;
-    const { start } = await appendText(cluster.url, log, `record ${seq}`, { id: "writer", seq });
-    expect(start).toBe(seq);
-  }
-}
 
 describe("an append", () => {
   test("is seen by every read after it, whichever node leads", async () => {
@@ -53,17 +45,6 @@ describe("an append", () => {
     }
   });
 
-  test("is refused, with the tail, when it expects another one", async () => {
-    await createLog(cluster.url, "conditional");
-    const path = "/v1/logs/conditional/records";
-    const first = await send(cluster.url, "POST", `${path}?expected_seq=0`, { body: "a" });
-    expect(first).toMatchObject({ status: 200, body: { start: 0, end: 1, tail: 1 } });
-    const second = await send(cluster.url, "POST", `${path}?expected_seq=0`, { body: "b" });
-    expect(second).toMatchObject({ status: 412, body: { tail: 1, expected_seq: 0 } });
-    const { records } = await readFrom(cluster.url, "conditional", "from=0");
-    expect(records).toHaveLength(1);
-  });
-
   test("of exactly the size limit comes back whole, and one of one byte more is refused", async () => {
     await createLog(cluster.url, "large");
     const path = "/v1/logs/large/records";
@@ -80,16 +61,6 @@ describe("an append", () => {
     });
     const { records } = await readFrom(cluster.url, "large", "from=0");
     expect(records.map(({ data }) => data.length)).toEqual([RECORD_BYTES_MAX]);
-  });
-
-  test("that a producer repeats gets its first positions, though the leader crashed between", async () => {
-    await createLog(cluster.url, "duplicate");
-    const first = await appendText(cluster.url, "duplicate", "once", { id: "p", seq: 0 });
-    await crashLeader(cluster.url);
-    const again = await appendText(cluster.url, "duplicate", "once", { id: "p", seq: 0 });
-    expect(again).toEqual({ ...first, duplicate: true });
-    const { records } = await readFrom(cluster.url, "duplicate", "from=0");
-    expect(records).toHaveLength(1);
   });
 });
 

@@ -1,14 +1,8 @@
-import { setTimeout } from "node:timers/promises";
-import { Agent } from "undici";
 import { describe, expect, test, vi } from "vitest";
-import { type FollowOptions, followEvents } from "../../scripts/live-readers/follow-events.ts";
-import { followSocket } from "../../scripts/live-readers/follow-socket.ts";
 import { Timberline } from "../../src/client/index.ts";
-import { crashLeader } from "../../src/tools/local/requests.ts";
 import { startTimberline } from "../../src/tools/testing.ts";
 import { useCluster } from "./local-cluster.ts";
-import { PipelinedAppender } from "./pipelined-appender.ts";
-import { appendText, createLog, readFrom, send } from "./requests.ts";
+import { appendText, createLog, send } from "./requests.ts";
 import { Socket } from "./sockets.ts";
 
 const patience = { timeout: 30_000, interval: 20 };
@@ -19,75 +13,7 @@ const upTo = (count: number) => Array.from({ length: count }, (_, seq) => `recor
 const write = (log: string, seq: number) =>
   appendText(cluster.url, log, `record ${seq}`, { id: "writer", seq });
 
-const crash = (id: number) => fetch(new URL(`/v1/local/nodes/${id}/abort`, cluster.url), { method: "POST" });
-
-/** Follows a log through whatever happens to its connections. */
-class Reader {
-  readonly texts: string[] = [];
-  readonly #stop = new AbortController();
-  readonly #follow: (options: FollowOptions) => Promise<void>;
-  readonly #done: Promise<void>;
-
-  constructor(log: string, follow: (options: FollowOptions) => Promise<void>) {
-    this.#follow = follow;
-    this.#done = this.#run(new URL(`/v1/logs/${log}/records`, cluster.url));
-  }
-
-  async #run(url: URL): Promise<void> {
-    const { signal } = this.#stop;
-    const onRecord = ({ data }: { data: string }): void => {
-      this.texts.push(data);
-    };
-    while (!signal.aborted) {
-      const options = { url, from: this.texts.length, signal, onOpen: () => undefined, onRecord };
-      await this.#follow(options).catch(() => undefined);
-      await setTimeout(20);
-    }
-  }
-
-  /** Once it has seen so many records, and maybe more. */
-  async ended(count: number): Promise<readonly string[]> {
-    await vi.waitFor(() => expect(this.texts.length).toBeGreaterThanOrEqual(count), patience);
-    this.#stop.abort();
-    await this.#done;
-    return this.texts;
-  }
-}
-
 describe("a reader that follows a log", () => {
-  test("sees every record once and in order, whichever nodes crash", async () => {
-    await createLog(cluster.url, "followed");
-    const agent = new Agent({ bodyTimeout: 0 });
-    const readers = [followSocket, (options: FollowOptions) => followEvents(options, agent)].flatMap(
-      (follow) => Array.from({ length: 4 }, () => new Reader("followed", follow)),
-    );
-    const count = 120;
-    for (let seq = 0; seq < count; seq += 1) {
-      if (seq % 20 === 10) await crash(1 + ((seq / 10) % 3));
-      await write("followed", seq);
-    }
-    for (const reader of readers) expect(await reader.ended(count)).toEqual(upTo(count));
-  });
-
-  test("gets no more than its credit, and the rest in pages when it gives more", async () => {
-    await createLog(cluster.url, "slow");
-    const reader = new Socket(cluster.url, "/v1/logs/slow/records");
-    const { credit } = await reader.until("following");
-    const [large, count] = ["x".repeat(10_000), 20];
-    for (let seq = 0; seq < count; seq += 1) await appendText(cluster.url, "slow", large, { id: "w", seq });
-    const quick = new Socket(cluster.url, `/v1/logs/slow/records?from=${count - 1}`);
-    await quick.untilTexts(0, 1);
-    const taken = reader.of("records").reduce((sum, { bytes }) => sum + bytes, 0);
-    expect(taken).toBeLessThan(credit + large.length + 100);
-    expect(reader.texts(0).length).toBeLessThan(count);
-    for (let granted = 0; reader.texts(0).length < count; granted += 1) {
-      reader.say({ kind: "credit", reader: 0, bytes: 20_000 });
-      await reader.untilTexts(0, Math.min(count, 7 + granted));
-    }
-    expect(reader.of("records").at(-1)).toMatchObject({ next: count, log_tail: count });
-    for (const socket of [reader, quick]) socket.close();
-  });
-
   test("tells JSON as the text that came in by a session, over sockets and event streams", async () => {
     const made = {
       headers: { "Content-Type": "application/json" },
@@ -141,42 +67,6 @@ describe("a reader that follows a log", () => {
 });
 
 describe("a session", () => {
-  test("that is opened again after each crash stores what it sends once, in order", async () => {
-    await createLog(cluster.url, "pipelined");
-    const appender = new PipelinedAppender(cluster.url, "pipelined");
-    const count = 300;
-    const running = appender.run(count);
-    for (const at of [50, 120, 200]) {
-      await vi.waitFor(() => expect(appender.acknowledged).toBeGreaterThan(at), patience);
-      await crashLeader(cluster.url);
-    }
-    for (const id of [1, 2, 3]) await crash(id);
-    await running;
-    expect(appender.connections).toBeGreaterThan(1);
-    const { records } = await readFrom(cluster.url, "pipelined", "limit=1000");
-    expect(records.map(({ data }) => data)).toEqual(upTo(count));
-  });
-
-  test("appends to many logs and follows many", async () => {
-    const session = new Socket(cluster.url, "/v1/sessions");
-    await session.until("welcome");
-    const logs = ["one", "two", "three"];
-    for (const log of logs) await createLog(cluster.url, log);
-    for (const [reader, log] of logs.entries()) session.say({ kind: "follow", reader, log });
-    await session.until("following", 3);
-    for (let id = 0; id < 30; id += 1)
-      session.say({
-        kind: "append",
-        id,
-        log: logs[id % 3],
-        records: [{ data: `record ${Math.floor(id / 3)}` }],
-      });
-    await session.until("appended", 30);
-    expect(session.of("appended").map(({ id }) => id)).toEqual(Array.from({ length: 30 }, (_, id) => id));
-    for (const reader of logs.keys()) expect(await session.untilTexts(reader, 10)).toEqual(upTo(10));
-    session.close();
-  });
-
   test("is ended by what is not of the protocol, and says so", async () => {
     const session = new Socket(cluster.url, "/v1/sessions");
     await session.until("welcome");

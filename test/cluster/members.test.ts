@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { currentLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
+import { writeUntil } from "./steady-writer.ts";
 
 interface Status {
   readonly configuration: { readonly state: string; readonly voters: readonly number[] };
@@ -25,15 +26,6 @@ async function votersOnceStable(size: number): Promise<readonly number[]> {
   return (await status()).configuration.voters;
 }
 
-/** Appends one record after another; gives how many. */
-async function writeUntil(signal: AbortSignal, log: string): Promise<number> {
-  for (let seq = 0; ; seq += 1) {
-    if (signal.aborted) return seq;
-    const { start } = await appendText(cluster.url, log, `record ${seq}`, { id: "writer", seq });
-    expect(start).toBe(seq);
-  }
-}
-
 /** The whole log, page by page. */
 async function texts(log: string): Promise<readonly string[]> {
   const found: string[] = [];
@@ -50,7 +42,7 @@ describe("members", () => {
   test("go from 3 to 5 to 3, the leader replaced, under a writer's hands, and nothing is lost, doubled or out of order", async () => {
     await createLog(cluster.url, "growing");
     const writer = new AbortController();
-    const writing = writeUntil(writer.signal, "growing");
+    const writing = writeUntil(writer.signal, cluster.url, "growing");
 
     const grown = await change({ add: [{ region: "oc" }, { region: "me" }] });
     expect(grown).toMatchObject({ status: 202, body: { added: [4, 5] } });

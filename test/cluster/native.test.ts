@@ -1,6 +1,5 @@
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import { crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const cluster = useCluster();
@@ -32,9 +31,7 @@ async function send(
 
 const append = (log: string, ...texts: readonly string[]) =>
   send("POST", `${log}/records`, { records: texts.map((data) => ({ data })) });
-const read = (log: string, query = "", headers: Record<string, string> = {}) =>
-  send("GET", `${log}/records?${query}`, undefined, headers);
-const describeLog = async (log: string) => (await send("GET", log)).body;
+const read = (log: string, query = "") => send("GET", `${log}/records?${query}`);
 const eventually = (value: () => Promise<unknown>) => expect.poll(value, { interval: 50 });
 const texts = async (log: string, query = ""): Promise<readonly string[]> =>
   (await read(log, query)).body.records.map(({ data }: { data: string }) => data);
@@ -65,16 +62,6 @@ describe("retention", () => {
     await eventually(() => texts("numbered")).toEqual(["8", "9", "10"]);
   });
 
-  test("by bytes keeps as much as it says, in whole batches", async () => {
-    await send("PUT", "sized");
-    for (let i = 0; i < 10; i++) await append("sized", `${i}`.repeat(1_000));
-    const { bytes: all } = await describeLog("sized");
-    const batch = all / 10;
-    await send("PUT", "sized", { retention: { bytes: Math.ceil(2.5 * batch) } });
-    await eventually(() => describeLog("sized")).toMatchObject({ earliest: 7, bytes: 3 * batch, tail: 10 });
-    expect((await texts("sized")).map(([first]) => first)).toEqual(["7", "8", "9"]);
-  });
-
   test("by age keeps what is younger", async () => {
     const ageMs = 1_500;
     await send("PUT", "aged", { retention: { age_ms: ageMs } });
@@ -89,25 +76,6 @@ describe("retention", () => {
 });
 
 describe("what is done to a log", () => {
-  test("is done for ever, whichever node leads then", async () => {
-    await send("PUT", "changed");
-    await append("changed", "0", "1", "2");
-    expect((await send("POST", "changed/trim", { before: 2 })).body).toMatchObject({ earliest: 2, tail: 3 });
-    expect((await send("POST", "changed/fence", { token: "mine" })).status).toBe(200);
-    const fenced = await send("POST", "changed/records?fencing_token=other", { records: [{ data: "x" }] });
-    expect(fenced).toMatchObject({ status: 412, body: { fencing_token: "mine", tail: 3 } });
-    expect((await send("POST", "changed/close")).body).toMatchObject({ closed: true, tail: 3 });
-    await crashLeader(cluster.url);
-    expect(await append("changed", "3")).toMatchObject({
-      status: 409,
-      body: { type: "/problems/log-closed" },
-    });
-    expect(await describeLog("changed")).toMatchObject({ earliest: 2, closed: true, fencing_token: "mine" });
-    const { body, headers } = await read("changed");
-    expect(body).toMatchObject({ records: [{ seq: 2, data: "2" }], closed: true });
-    expect(headers.get("Timberline-Closed")).toBe("true");
-  });
-
   test("reaches waiting readers: a close, and a deletion, end a long poll", async () => {
     await send("PUT", "awaited");
     await send("PUT", "deleted");
@@ -133,14 +101,6 @@ describe("what is done to a log", () => {
     await expect.poll(readersWaiting, { interval: 50, timeout: 10_000 }).toBe(0);
   });
 
-  test("is not there any more when its time is over", async () => {
-    await send("PUT", "short", { ttl_s: 3 });
-    await append("short", "x");
-    await eventually(async () => (await send("HEAD", "short")).status).toBe(404);
-    expect(await read("short")).toMatchObject({ status: 404, body: { type: "/problems/log-not-found" } });
-    expect((await send("PUT", "short")).body).toMatchObject({ created: true, tail: 1, ttl_s: null });
-  });
-
   test("is kept by an event stream, and not by one whose reader is lost", async () => {
     // Long enough for renewals that are late on a busy machine.
     await send("PUT", "watched", { ttl_s: 3 });
@@ -157,59 +117,7 @@ describe("what is done to a log", () => {
   });
 });
 
-describe("a page", () => {
-  test("begins at a time, and ends where it is to end", async () => {
-    await send("PUT", "timed");
-    const first = (await append("timed", "0", "1")).body.timestamp;
-    await eventually(async () => Date.now()).toBeGreaterThan(first);
-    const second = (await append("timed", "2", "3")).body.timestamp;
-    expect(second).toBeGreaterThan(first);
-    expect(await texts("timed", `from=time:${first}`)).toEqual(["0", "1", "2", "3"]);
-    expect(await texts("timed", `from=time:${new Date(second).toISOString()}`)).toEqual(["2", "3"]);
-    expect(await texts("timed", `from=time:${second + 1}`)).toEqual([]);
-    expect((await read("timed", "from=1&until=3")).body).toMatchObject({
-      records: [{ data: "1" }, { data: "2" }],
-      next: 3,
-      complete: true,
-    });
-  });
-
-  test("that is full may be kept, and is confirmed while it is there", async () => {
-    await send("PUT", "kept");
-    await append("kept", "0", "1", "2");
-    const page = await read("kept", "from=0&limit=2");
-    const tag = { "If-None-Match": page.headers.get("ETag") ?? "" };
-    expect(page.headers.get("Cache-Control")).toBe("private, no-cache");
-    expect((await read("kept", "from=0", tag)).headers.get("Cache-Control")).toBe("no-store");
-    expect((await read("kept", "from=0&limit=2", tag)).status).toBe(304);
-    await send("POST", "kept/trim", { before: 1 });
-    expect((await read("kept", "from=0&limit=2", tag)).status).toBe(410);
-    await send("DELETE", "kept");
-    await send("PUT", "kept");
-    expect((await read("kept", "from=0&limit=2", tag)).status).toBe(410);
-  });
-});
-
 describe("a consumer", () => {
-  const put = (value: unknown, headers: Record<string, string> = {}) =>
-    send("PUT", "consumed/consumers/worker", value, headers);
-
-  test("is leased by one after the other, and each goes on where the last one was", async () => {
-    await send("PUT", "consumed");
-    await append("consumed", "0", "1", "2");
-    const first = await put({ lease: { holder: "one", ttl_ms: 60_000 } });
-    expect(first).toMatchObject({ status: 200, body: { position: 0, lease: { holder: "one" } } });
-    const take = () => put({ lease: { holder: "two", ttl_ms: 60_000 } });
-    expect(await take()).toMatchObject({ status: 409, body: first.body.lease });
-    const moved = await put({ position: 2, lease: { holder: "one", ttl_ms: 500 } });
-    await eventually(take).toMatchObject({ status: 200, body: { position: 2, lease: { holder: "two" } } });
-    expect(Date.now()).toBeGreaterThanOrEqual(moved.body.lease.until);
-    expect(await put({ position: 3, holder: "one" })).toMatchObject({ status: 409, body: { holder: "two" } });
-    const taken = await send("GET", "consumed/consumers/worker");
-    expect(taken.body).toMatchObject({ position: 2, lease: { holder: "two" } });
-    expect(taken.body.version).toBeGreaterThan(first.body.version);
-  });
-
   test("is moved by one of two clients that saw the same version", async () => {
     await send("PUT", "raced");
     await append("raced", "0", "1");

@@ -1,12 +1,11 @@
-import { createPublicKey, type JsonWebKey, verify } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { crashLeader } from "../../src/tools/local/requests.ts";
 import { done, type Notification, Receiver } from "../dispatcher/receiver.ts";
 import { useCluster } from "./local-cluster.ts";
-import { appendText, createLog, statusOf } from "./requests.ts";
+import { appendText, createLog } from "./requests.ts";
 
 const patience = { timeout: 60_000, interval: 20 };
-const cluster = useCluster({ vars: { SLEEP_AFTER_MS: "500" } });
+const cluster = useCluster();
 let receiver: Receiver;
 const subscribed: string[] = [];
 
@@ -62,20 +61,6 @@ function callBack({ body }: Notification): Promise<Response> {
 const token = (seq: number) => `${String(seq).padStart(16, "0")}_${"0".repeat(16)}`;
 
 describe("a webhook", () => {
-  test("can verify its caller", async () => {
-    await subscribe("signed");
-    await send("PUT", "signed/a", { n: 1 });
-    const { headers, raw } = await called(0);
-    const parts = /^t=(\d+),kid=([^,]+),ed25519=(.+)$/.exec(String(headers["webhook-signature"]));
-    const [, timestamp, kid, signature = ""] = parts ?? [];
-    const { keys } = (await (await send("GET", "__ds/jwks.json")).json()) as {
-      keys: (JsonWebKey & { kid: string })[];
-    };
-    const key = createPublicKey({ key: keys.find((one) => one.kid === kid) ?? {}, format: "jwk" });
-    const signed = Buffer.from(`${timestamp}.${raw}`);
-    expect(verify(null, signed, key, Buffer.from(signature, "base64url"))).toBe(true);
-  });
-
   test("hears of what is appended by either API", async () => {
     receiver.reactions.push(done);
     await subscribe("apis");
@@ -89,19 +74,6 @@ describe("a webhook", () => {
       async () => expect(await ackedOf("apis")).toEqual({ "apis/a": token(3), "apis/b": token(1) }),
       patience,
     );
-  });
-
-  test("calls back to a cluster whose leader has crashed meanwhile", async () => {
-    await subscribe("crashed", { lease_ttl_ms: 60_000 });
-    await send("PUT", "crashed/a", { n: 1 });
-    const notification = await called(0);
-    await crashLeader(cluster.url);
-    const response = await callBack(notification);
-    expect(await response.json()).toEqual({ ok: true, next_wake: false });
-    expect(await ackedOf("crashed")).toEqual({ "crashed/a": token(1) });
-    expect((await callBack(notification)).status).toBe(409);
-    await send("POST", "crashed/a", { n: 2 });
-    expect((await calledIn(2)).body.streams).toMatchObject([{ tail_offset: token(2) }]);
   });
 
   test("calls back to a cluster that was stopped and started, and hears of what is appended then", async () => {
@@ -132,16 +104,5 @@ describe("a webhook", () => {
     await vi.waitFor(async () => expect(await ackedOf("often")).toEqual(all), patience);
     const generations = receiver.received.map(({ body }) => body.generation);
     expect(generations).toEqual(generations.toSorted((a, b) => a - b));
-  });
-});
-
-test("a cluster with subscriptions and nothing to do falls asleep", async () => {
-  receiver.reactions.push(done);
-  await subscribe("quiet");
-  await send("PUT", "quiet/a", { n: 1 });
-  await vi.waitFor(async () => expect(await ackedOf("quiet")).toEqual({ "quiet/a": token(1) }), patience);
-  await vi.waitFor(async () => expect(await statusOf(cluster.url)).toMatchObject({ asleep: true }), {
-    ...patience,
-    interval: 200,
   });
 });

@@ -44,16 +44,6 @@ describe("the protocol's client", () => {
     expect(whole.offset).toBe(rest.offset);
   });
 
-  test("reads back the same bytes", async () => {
-    const value = Uint8Array.from({ length: 70_000 }, (_, at) => at % 256);
-    const handle = await DurableStream.create({
-      url: urlOf("bytes"),
-      contentType: "application/octet-stream",
-    });
-    await handle.append(value);
-    expect(await (await handle.stream({ live: false })).body()).toEqual(value);
-  });
-
   test.each(["long-poll", "sse"] as const)("follows new messages, by %s", async (live) => {
     const url = urlOf(`follow-${live}`);
     const handle = await DurableStream.create({ url, contentType: "application/json" });

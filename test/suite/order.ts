@@ -9,7 +9,6 @@ const long = [
   "cluster/archive",
   "package/init",
   "tools/cli/backup",
-  "client/runtimes/minute",
   "worker/api/costs",
   "package/package",
   "tools/cli/append-read",

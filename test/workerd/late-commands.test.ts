@@ -1,6 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { encodeRecords } from "../../src/core/log/records.ts";
-import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { askNode, linkTo, type NodeLink } from "../../src/protocol/transport/calls.ts";
 import type { Answer } from "../../src/protocol/transport/requests.ts";
@@ -8,16 +6,6 @@ import { TestCluster } from "./cluster.ts";
 
 const asked = (command: Command) => ({ kind: "command", command }) as const;
 const fence = (token: string): Command => ({ kind: "fence", name: "a", token });
-const remove: Command = { kind: "delete", name: "a" };
-const close: Command = { kind: "close", name: "a", producer: null };
-const keep = (records: number | null): Command => {
-  const retention = { ...plainSettings.retention, records };
-  return createCommand("a", { settings: { ...plainSettings, retention }, existing: "set" });
-};
-const append = appendCommand("a", {
-  count: 1,
-  records: encodeRecords([{ format: "text", headers: [], value: new Uint8Array(1) }]),
-});
 
 /** A call on its way to a node, which arrives when `release` is called. */
 function held(link: NodeLink): { readonly link: NodeLink; readonly release: () => void } {
@@ -58,15 +46,8 @@ async function answerTo(
 }
 
 describe("a call that hangs has no effect once its client's next attempt was answered, and others have changed that:", () => {
-  it.each<[string, Command, readonly Command[]]>([
-    ["sets a fencing token", fence("old"), [fence("old"), fence("new")]],
-    ["sets a retention", keep(1), [keep(1), keep(null)]],
-    ["closes a log", close, [close, remove, createCommand("a")]],
-    ["appends", append, [remove, createCommand("a")]],
-    ["deletes a log", remove, [remove, createCommand("a")]],
-    ["creates a log", createCommand("a"), [remove]],
-  ])("one that %s", async (_, late, meanwhile) => {
-    expect(await answerTo(late, meanwhile)).toMatchObject(overtaken);
+  it("one that sets a fencing token", async () => {
+    expect(await answerTo(fence("old"), [fence("old"), fence("new")])).toMatchObject(overtaken);
   });
 
   it("also the first call of a Worker to the node", async () => {

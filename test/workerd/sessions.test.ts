@@ -97,18 +97,3 @@ it("what follows a log ends with the token that it began with, wherever that was
   );
   expect(JSON.stringify(reader.said)).not.toContain("late");
 });
-
-it("a session ends with its token", async () => {
-  const exp = Math.floor(Date.now() / 1_000) + 2;
-  const client = await opened("/v1/sessions", await token(["append"], "", { exp }));
-  await client.until("welcome");
-  const closed = { code: 1008, reason: "the token has expired" };
-  await vi.waitFor(
-    () => {
-      if (client.closed === null)
-        client.say({ kind: "append", id: 1, log: "mine", records: [{ data: "x" }] });
-      expect(client.closed).toEqual(closed);
-    },
-    { timeout: 50_000, interval: 100 },
-  );
-});

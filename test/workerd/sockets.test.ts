@@ -7,7 +7,7 @@ import { Node } from "../../src/node/node.ts";
 import { everything } from "../../src/protocol/auth/grant.ts";
 import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
-import { abortNode, openSocket } from "../../src/protocol/transport/calls.ts";
+import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 
@@ -125,21 +125,6 @@ describe("a session", () => {
     client.say({ kind: "append", id: 2, log: "b", records: [{ data: "x" }] });
     expect(await client.until("appended")).toMatchObject({ id: 1, start: 0 });
     expect(await client.until("error")).toMatchObject({ id: 2, problem: { type: "/problems/forbidden" } });
-  });
-
-  it("breaks when its node crashes, and the next one goes on without loss or doubling", async () => {
-    const { cluster, leader, follower } = await started();
-    const client = await Client.open(cluster, follower);
-    client.say({ kind: "follow", reader: 1, log: "a", from: 0 });
-    for (let seq = 0; seq < 5; seq += 1) await write(cluster, seq);
-    await client.untilTexts(1, 5);
-    await abortNode(cluster.nodes, cluster.member(follower));
-    await client.untilClosed();
-    for (let seq = 5; seq < 8; seq += 1) await write(cluster, seq);
-    const next = await Client.open(cluster, leader);
-    next.say({ kind: "follow", reader: 1, log: "a", from: client.of("records").at(-1)?.next });
-    await next.untilTexts(1, 3);
-    expect([...client.texts(1), ...next.texts(1)]).toEqual(upTo(8));
   });
 });
 

@@ -6,7 +6,6 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
-import type { Setting } from "../scenarios/scenario.ts";
 
 const run = promisify(execFile);
 
@@ -17,7 +16,7 @@ const PATH = (process.env.PATH ?? "")
   .join(delimiter);
 
 /** Runs a scenario by its name. `timeoutMs` is also for all that it leaves behind. */
-type RunScenario = (name: string, timeoutMs: number, setting?: Partial<Setting>) => Promise<void>;
+type RunScenario = (name: string, timeoutMs: number) => Promise<void>;
 
 /**
  * Runs scenarios in a runtime that has a command line, with a cluster of their own for the tests of this block. One fails if
@@ -31,9 +30,9 @@ export function useRuntime(...command: readonly string[]): RunScenario {
     writeFileSync(script, await bundleWorker(join(import.meta.dirname, "process-entry.ts"))),
   );
   afterAll(() => rmSync(directory, { recursive: true }));
-  return async (name, timeout, setting = {}) => {
+  return async (name, timeout) => {
     const [program = "", ...options] = command;
-    const given = JSON.stringify({ ...setting, url: cluster.url });
+    const given = JSON.stringify({ url: cluster.url });
     const env = { ...process.env, PATH, NO_COLOR: "1" };
     const { stdout } = await run(program, [...options, script, name, given], { timeout, env });
     if (stdout.trim() !== "passed") throw new Error(stdout);

@@ -3,7 +3,7 @@ import type { Timberline } from "../../../src/client/timberline.ts";
 import { clientOf, crashLeader, expectEqual, type Setting } from "./scenario.ts";
 
 const name = "scenario-everything";
-const secondsMin = 5;
+const writingMs = 5_000;
 
 /** What one worker does before it ends and begins again, so that the others take over, records. */
 const shift = 700;
@@ -19,7 +19,7 @@ export async function everythingAtOnce(setting: Setting): Promise<void> {
   const workers = Array.from({ length: 3 }, () => work(clientOf(setting), processed));
   const over = new AbortController();
   const trouble = disturb(setting, over.signal);
-  const written = await write(clientOf(setting), (setting.seconds ?? secondsMin) * 1_000);
+  const written = await write(clientOf(setting), writingMs);
   over.abort();
   await trouble;
   await clientOf(setting).log(name).close();

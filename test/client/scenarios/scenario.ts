@@ -5,8 +5,6 @@ export interface Setting {
   readonly url: string;
   /** An admin token, if the cluster asks for one. */
   readonly token?: string;
-  /** How long a scenario lasts that takes as long as it is told, s. */
-  readonly seconds?: number;
 }
 
 /**
