@@ -42,11 +42,13 @@ export function readersEnd(options: Via = {}): Scenario {
     }
     const records = log.tail({ from: { last: 1 }, ...options })[Symbol.asyncIterator]();
     expectEqual((await records.next()).value?.json, 2, "the last record");
-    const rest = Promise.allSettled([records.next(), records.next()]);
+    const next = records.next();
+    const rest = Promise.allSettled([next, records.next()]);
     await log.append({ json: 3 });
+    // A deletion may overtake a record that the reader has not got yet.
+    expectEqual((await next).value?.json, 3, "the new record");
     await log.delete();
-    const [third, end] = await rest;
-    expectEqual(third.status === "fulfilled" && third.value.value?.json, 3, "the new record");
+    const [, end] = await rest;
     if (end.status === "fulfilled" || !isProblem(end.reason, "log-not-found"))
       throw new Error(`another end: ${JSON.stringify(end)}`);
   };
