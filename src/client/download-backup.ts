@@ -79,7 +79,7 @@ async function downloadShard(
     if (position.after > after) attempt = 0;
     else if (attempt < attemptsMax) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
-    else throw new BackupError("cut", "The backup makes no progress. Try again later.");
+    else throw new BackupError("truncated", "The backup makes no progress. Try again later.");
   }
 }
 

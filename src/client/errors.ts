@@ -151,12 +151,17 @@ export type ProblemKind = Problem["kind"];
  * A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. Don't use it for records, whose
  * names belong to the user.
  */
-export function camelCased<T>(value: unknown): T {
-  if (Array.isArray(value)) return value.map(camelCased) as T;
+export const camelCased = <T>(value: unknown): T =>
+  withNames(value, (name) => name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()));
+
+export const snakeCase = (name: string): string => name.replace(/[A-Z]/g, "_$&").toLowerCase();
+
+/** The reverse of `camelCased`. */
+export const snakeCased = <T = object>(value: unknown): T => withNames(value, snakeCase);
+
+function withNames<T>(value: unknown, rename: (name: string) => string): T {
+  if (Array.isArray(value)) return value.map((member) => withNames(member, rename)) as T;
   if (typeof value !== "object" || value === null) return value as T;
-  const renamed = Object.entries(value).map(([name, member]) => [
-    name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
-    camelCased(member),
-  ]);
+  const renamed = Object.entries(value).map(([name, member]) => [rename(name), withNames(member, rename)]);
   return Object.fromEntries(renamed) as T;
 }

@@ -2,6 +2,8 @@
  * The entry point of `timberline/client`: for Node, Deno, Bun, Workers and web pages.
  * @module timberline/client
  */
+
+export type { Retention } from "../core/log/settings.ts";
 export type { Appended, AppendOptions } from "./appending.ts";
 export type { RecordPosition } from "./backlog.ts";
 export type {
@@ -34,7 +36,7 @@ export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
-export type { LogCreated, LogDescription, LogSettings, Retention } from "./log-description.ts";
+export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";
 export type {

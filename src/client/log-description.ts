@@ -1,5 +1,7 @@
+import type { Settings } from "../core/log/settings.ts";
+
 /** A log with its settings and its state. */
-export interface LogDescription {
+export interface LogDescription extends Settings {
   /** The log's name. */
   readonly name: string;
   /** The next sequence number. */
@@ -12,20 +14,8 @@ export interface LogDescription {
   readonly closed: boolean;
   /** An append with another token is refused; null: there is none. */
   readonly fencingToken: string | null;
-  /** Which records the log keeps. */
-  readonly retention: Retention;
-  /** Which records move to the archive. */
-  readonly archive: ArchiveRule;
   /** The log's own records before this sequence number are in the archive, unless they were trimmed. */
   readonly archived: number;
-  /** The media type of all records; null: any. */
-  readonly contentType: string | null;
-  /** The log is deleted when it was not used for this long, s; null: never. */
-  readonly ttlS: number | null;
-  /** When the log is deleted, ms since the epoch; null: never. */
-  readonly expiresAt: number | null;
-  /** Whether its records can be read without a token. */
-  readonly public: boolean;
   /** The log that it was forked from. The records before `until` are the source's. */
   readonly fork: { readonly source: string; readonly until: number } | null;
   /** When the log was created, ms since the epoch. */
@@ -42,36 +32,5 @@ export interface LogCreated extends LogDescription {
   readonly created: boolean;
 }
 
-/** Settings of a new log. */
-export interface LogSettings {
-  /** Which records the log keeps. This also changes a log that exists. A bound that is not given is removed. */
-  readonly retention?: Partial<Retention>;
-  /** Which records move to the archive. This also changes a log that exists. */
-  readonly archive?: Partial<ArchiveRule>;
-  /** Whether its records can be read without a token. This also changes a log that exists. It needs the variable `PUBLIC_LOGS`. */
-  readonly public?: boolean;
-  /** The media type of all records. A log of `application/json` accepts only JSON values. */
-  readonly contentType?: string;
-  /** The log is deleted when it was neither read nor written for this long, s. */
-  readonly ttlS?: number;
-  /** When the log is deleted, ms since the epoch. */
-  readonly expiresAt?: number;
-}
-
-/** Which records a log keeps. Null: no such bound. */
-export interface Retention {
-  /** Records older than this are trimmed, ms. */
-  readonly ageMs: number | null;
-  /** At least this many stored bytes are kept. */
-  readonly bytes: number | null;
-  /** The number of records that are kept. */
-  readonly records: number | null;
-}
-
-/** Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies. */
-export interface ArchiveRule {
-  /** The newest records stay, up to this number of stored bytes. */
-  readonly afterBytes: number | null;
-  /** Records older than this move, ms. */
-  readonly afterAgeMs: number | null;
-}
+/** The settings that `create` takes. Each is optional. */
+export type LogSettings = { readonly [Key in keyof Settings]?: Partial<NonNullable<Settings[Key]>> };

@@ -20,6 +20,7 @@ import {
 import { type Connection, type History, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
+import { snakeCased } from "./errors.ts";
 import { LiveReader, type TailOptions } from "./live-reader.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 import type { Signalled } from "./options.ts";
@@ -178,16 +179,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
   create(settings: LogSettings = {}, { signal }: Signalled = {}): Promise<LogCreated> {
-    const { retention, archive, contentType, ttlS, expiresAt } = settings;
-    const json = {
-      retention: retention && {
-        age_ms: retention.ageMs,
-        bytes: retention.bytes,
-        records: retention.records,
-      },
-      archive: archive && { after_bytes: archive.afterBytes, after_age_ms: archive.afterAgeMs },
-      ...{ content_type: contentType, ttl_s: ttlS, expires_at: expiresAt, public: settings.public },
-    };
+    const json = snakeCased(settings);
     return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
 

@@ -1,5 +1,6 @@
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core/log/outcome.ts";
-import type { Command, Settings } from "../core/log/types.ts";
+import type { Settings } from "../core/log/settings.ts";
+import type { Command } from "../core/log/types.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
 import type { Problem } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
@@ -175,16 +176,16 @@ export async function execute<C extends Command>(
 export async function renew(
   ctx: RequestContext,
   name: string,
-  { ttlSeconds, expiresAt }: Settings,
+  { ttlS, expiresAt }: Settings,
   touch: boolean,
 ): Promise<void> {
-  if (ttlSeconds === null && expiresAt === null) return;
+  if (ttlS === null && expiresAt === null) return;
   await execute(ctx, { kind: "renew", name, touch });
 }
 
 /** Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the log alive. */
-export function waitWithin({ ttlSeconds }: Settings, waitMs: number): number {
-  return ttlSeconds === null ? waitMs : Math.min(waitMs, ttlSeconds * 500);
+export function waitWithin({ ttlS }: Settings, waitMs: number): number {
+  return ttlS === null ? waitMs : Math.min(waitMs, ttlS * 500);
 }
 
 /**

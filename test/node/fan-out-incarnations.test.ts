@@ -33,7 +33,7 @@ const names = ["a", "b", "c"];
 const id = fc.constantFrom(...everyNode);
 const name = fc.constantFrom(...names);
 
-const settings = fc.record({ ttlSeconds: fc.constantFrom(null, 5), records: fc.constantFrom(null, 4) });
+const settings = fc.record({ ttlS: fc.constantFrom(null, 5), records: fc.constantFrom(null, 4) });
 
 /** What may be asked of a log; the byte of its records comes later. */
 const anyCommand = fc.oneof(
@@ -56,9 +56,9 @@ const appending = (log: string, count: number): Command => appendTo(log, { count
 const trimming = (log: string, before: number): Command => ({ kind: "trim", name: log, before });
 const making = (
   log: string,
-  { ttlSeconds, records }: { readonly ttlSeconds: number | null; readonly records: number | null },
+  { ttlS, records }: { readonly ttlS: number | null; readonly records: number | null },
 ): Command =>
-  createCommand(log, { settings: { ...plainSettings, ttlSeconds, retention: { ...keepAll, records } } });
+  createCommand(log, { settings: { ...plainSettings, ttlS, retention: { ...keepAll, records } } });
 
 const anyStep = fc.oneof(
   { weight: 22, arbitrary: fc.record({ ask: id, command: anyCommand }) },

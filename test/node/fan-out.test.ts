@@ -303,7 +303,7 @@ describe("a live reader ends", () => {
   });
 
   it("with a log whose time is over, once one of its name is made anew", () => {
-    run(createCommand("t", { settings: { ...plainSettings, ttlSeconds: 10 } }));
+    run(createCommand("t", { settings: { ...plainSettings, ttlS: 10 } }));
     const listener = listen({ name: "t", log: toIndex(leader.node.status()?.lastIndex ?? 0) });
     leader.host.pass(60_000);
     run(createCommand("t"));

@@ -24,7 +24,7 @@ describe("a long poll at the tail", () => {
 
   it("gets the next record of a log that was made anew when its time was over", () => {
     const leader = new Leader([1]);
-    const settings = { ...plainSettings, ttlSeconds: 10 };
+    const settings = { ...plainSettings, ttlS: 10 };
     leader.run({ kind: "command", command: createCommand("a", { settings }) });
     const answers: Answer[] = leader.ask(page({ at: "tail" }, 90_000), 100_000);
     leader.host.pass(60_000);

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
+import type { Settings } from "../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import { type Settings, toSeq } from "../../src/core/log/types.ts";
+import { toSeq } from "../../src/core/log/types.ts";
 import type { Incarnation } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
@@ -29,7 +30,7 @@ it("a leader trims what retention does not keep, with its next alarms", () => {
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
   const leader = new Leader([1]);
-  leader.ask(told("a", { ttlSeconds: 2 }));
+  leader.ask(told("a", { ttlS: 2 }));
   leader.fireAlarm(1_000);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
@@ -41,7 +42,7 @@ it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () =>
   const leader = new Leader([1]);
   leader.fireAlarm(1_000);
   expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
-  leader.ask(told("a", { ttlSeconds: 1 }));
+  leader.ask(told("a", { ttlS: 1 }));
   leader.host.flush();
   leader.fireAlarm(1_100);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true });
@@ -86,7 +87,7 @@ it("every log has its turn, however many there are", () => {
 it("a quiet log has its turn beside more busy ones than one look takes", () => {
   const leader = new Leader([1]);
   const busy = Array.from({ length: 110 }, (_, i) => `busy-${i}`);
-  leader.run(told("quiet", { ttlSeconds: 5 }));
+  leader.run(told("quiet", { ttlS: 5 }));
   for (const name of busy) leader.run(told(name, keeping(1)));
   for (let seconds = 0; seconds < 12; seconds += 1) {
     for (const name of busy) leader.run(append(name));
@@ -98,7 +99,7 @@ it("a quiet log has its turn beside more busy ones than one look takes", () => {
 
 it("a node that does not lead writes nothing", () => {
   const leader = new Leader([1, 2, 3]);
-  leader.ask(told("a", { ttlSeconds: 1 }));
+  leader.ask(told("a", { ttlS: 1 }));
   const before = leader.host.database.written;
   // No answer comes from the others: it steps down before the time is over.
   leader.fireAlarm(1_100);

@@ -2,7 +2,7 @@ import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
 import { contentsOf } from "../../src/core/backup/contents.ts";
-import { theEnd } from "../../src/core/backup/moment.ts";
+import { theEnd } from "../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../src/core/backup/sections.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";

@@ -1,10 +1,11 @@
 import type { JWTPayload } from "jose";
 import { decodeJwt } from "jose/jwt/decode";
+import type { ArchiveRule, Retention } from "../../core/log/settings.ts";
+import { type Setting, type Settings, settingKeys, settingsTable } from "../../core/log/settings.ts";
 import type { Limits, Tenant } from "../cluster.ts";
 import type { Region } from "../cluster-status.ts";
 import type { ConsumerState } from "../consumer.ts";
 import { camelCased } from "../errors.ts";
-import type { ArchiveRule, Retention } from "../log-description.ts";
 import { count, exactSpan, size, span, time } from "./text.ts";
 
 /** Which records a log keeps: `36 hours, 1,000 records`. */
@@ -18,13 +19,31 @@ export function retentionText({ ageMs, bytes, records }: Retention): string {
 }
 
 /** Which records of a log move to the archive; null: the cluster's default applies. */
-export function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
+function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
   const bounds = [
     afterAgeMs !== null && `older than ${exactSpan(afterAgeMs)}`,
     afterBytes !== null && `beyond the newest ${size(afterBytes)}`,
   ];
   return bounds.filter(Boolean).join(", or ") || null;
 }
+
+const texts: Record<Setting["type"], (value: never) => string | null> = {
+  boolean: (isOn: boolean) => (isOn ? "yes" : null),
+  count: String,
+  seconds: (seconds: number) => exactSpan(seconds * 1_000),
+  time,
+  mediaType: String,
+  retention: retentionText,
+  archive: archiveText,
+};
+
+/** A log's settings for people, without those that are not set. */
+export const settingRows = (log: Settings): (readonly [label: string, text: string])[] =>
+  settingKeys.flatMap((key) => {
+    const { type, row } = settingsTable[key];
+    const text = log[key] === null ? null : texts[type](log[key] as never);
+    return text === null ? [] : [[row[0], text + (row[1] ?? "")] as const];
+  });
 
 /** A warning for consumers whose next record is trimmed; null if there are none. */
 export function trimmedText(consumers: readonly ConsumerState[], earliest: number): string | null {

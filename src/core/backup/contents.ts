@@ -22,7 +22,7 @@ import {
 } from "../log/types.ts";
 import { type FoundLog, type Span, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
-import { isLate, type Moment } from "./moment.ts";
+import { isLate, type RestorePoint } from "./restore-point.ts";
 import {
   type End,
   type Head,
@@ -33,7 +33,7 @@ import {
   type WholeShard,
 } from "./sections.ts";
 
-/** The contents of a backup at a moment, without the records. */
+/** The contents of a backup at a restore point, without the records. */
 export interface Contents {
   readonly cluster: string;
   /** The shards in the order of their slots, each with its last end. */
@@ -58,7 +58,7 @@ export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
  * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
  * records or snapshots.
  */
-export async function contentsOf(sections: AsyncIterable<Section>, until: Moment): Promise<Contents> {
+export async function contentsOf(sections: AsyncIterable<Section>, until: RestorePoint): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();
   const shards = new Map<string, WholeShard>();
   const losses: (Loss & { shard: string })[] = [];
@@ -80,7 +80,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Moment
     }
   }
   const [cluster] = shards.keys();
-  if (cluster === undefined) throw new BackupError("cut", "It is empty.");
+  if (cluster === undefined) throw new BackupError("truncated", "It is empty.");
   // A name's newest incarnation in a shard may belong to another shard. Then its older incarnations are over too.
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
@@ -94,7 +94,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Moment
   const limits = metadataOf(TENANTS_LOG)
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
-  // A log from after the moment takes no name from another one.
+  // A log from after the restore point takes no name from another one.
   const found = new Map(counted.map((incarnation) => [incarnation, incarnation.found(until)]));
   const named = newestOf(
     counted.filter((incarnation) => found.get(incarnation) !== null),
@@ -111,7 +111,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Moment
 
 /**
  * The name for a log whose own name goes to a log of another shard, which a salvage can cause. Such a log must be restored too,
- * even if it is deleted: forks may read its records. A long name is cut, to make room for the ending.
+ * even if it is deleted: forks may read its records. A long name is truncated, to make room for the ending.
  */
 const secondNameOf = ({ name, shard, id }: FoundLog): string =>
   `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${shardIdOf(shard)}-${id}`;
@@ -137,13 +137,13 @@ class Incarnation {
   /** The metadata entries that are not consumers, by key. */
   readonly metadata = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
-  /** The rows up to the moment that store a snapshot, or delete it (`before` is null). */
+  /** The rows up to the restore point that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
-  /** Where the records end at the moment. Null: the incarnation has no rows before the moment. */
+  /** Where the records end at the restore point. Null: the incarnation has no rows before the restore point. */
   #end: number | null = null;
-  /** Where the first row after the moment begins. */
+  /** Where the first row after the restore point begins. */
   #next = Number.POSITIVE_INFINITY;
   #timestamp = 0;
   #closedBy: ProducerTuple | null = null;
@@ -164,11 +164,12 @@ class Incarnation {
     if (other === undefined) return true;
     if (other.shard === this.shard) return this.id > other.id;
     if (other.#deleted !== this.#deleted) return other.#deleted;
-    if (other.#isAtHome(shards) !== this.#isAtHome(shards)) return this.#isAtHome(shards);
+    if (other.#isInShardOfName(shards) !== this.#isInShardOfName(shards))
+      return this.#isInShardOfName(shards);
     return (this.#state?.changedAt.incarnation ?? 0) > (other.#state?.changedAt.incarnation ?? 0);
   }
 
-  #isAtHome(shards: Shards): boolean {
+  #isInShardOfName(shards: Shards): boolean {
     const slots = shards.get(this.shard)?.end.slots;
     return slots !== undefined && hasSlot(slots, slotOf(this.name ?? ""));
   }
@@ -191,7 +192,7 @@ class Incarnation {
         this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
     }
-    const until = this.#place(entry, late);
+    const until = this.#extend(entry, late);
     if (!late && batchOf(entry)?.records.length)
       this.#run = { from: entry.start === this.#run.until ? this.#run.from : entry.start, until };
     if (entry.kind === "append") return;
@@ -203,7 +204,7 @@ class Incarnation {
 
   /** Adds an archived row. Only its records count, because the row of their segment has a newer state. */
   addArchived({ entry }: LogRow, late: boolean): void {
-    const end = this.#place(entry, late);
+    const end = this.#extend(entry, late);
     const last = this.#archived.at(-1);
     const hasRecords = batchOf(entry)?.records.length !== 0;
     if (late || !hasRecords || end <= (last?.until ?? 0)) return;
@@ -212,16 +213,16 @@ class Incarnation {
   }
 
   /** Returns where the records of an entry end. */
-  #place(entry: LogEntry, late: boolean): number {
+  #extend(entry: LogEntry, late: boolean): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
-    // The rows before the moment may be gone. Then the start of a late row shows where the log ended at the moment.
+    // The rows before the restore point may be gone. Then the start of a late row shows where the log ended at the restore point.
     if (late) this.#next = Math.min(this.#next, entry.start);
     else this.#end = Math.max(this.#end ?? 0, end);
     if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
     return end;
   }
 
-  /** Adds a metadata entry, even a late one: a consumer's position can't be known as of an earlier moment. */
+  /** Adds a metadata entry, even a late one: a consumer's position can't be known as of an earlier time. */
   #addMetadata({ key, value }: SetMetadataEntry): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
@@ -235,15 +236,13 @@ class Incarnation {
     else this.#consumers.set(consumer, decodeConsumer(value).position);
   }
 
-  /** The log as of the moment. Null: it is a log of the system, or did not exist yet. */
-  found(until: Moment): FoundLog | null {
+  /** The log as of the restore point. Null: it is a log of the system, or did not exist yet. */
+  found(until: RestorePoint): FoundLog | null {
     const { shard, id, name } = this;
     const state = this.#state;
     if (name === null || state === null || isSystemLog(name)) return null;
     if (isLate({ timestamp: state.createdAt }, id, until)) return null;
     const tail = toSeq(this.#end ?? this.#next);
-    const facts = { deleted: this.#deleted, isCut: this.#next < Number.POSITIVE_INFINITY };
-    const rest = { closedBy: this.#closedBy, consumers: this.#consumers, archived: this.#archived };
     // If trimmed rows are gone, the log may seem to end before its snapshot.
     const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
     const snapshotRow = last === undefined || last.before === null ? null : last.index;
@@ -260,8 +259,11 @@ class Incarnation {
       timestamp: this.#timestamp,
       snapshotRow,
       denseFrom,
-      ...facts,
-      ...rest,
+      deleted: this.#deleted,
+      hasLaterChanges: this.#next < Number.POSITIVE_INFINITY,
+      closedBy: this.#closedBy,
+      consumers: this.#consumers,
+      archived: this.#archived,
     };
   }
 }

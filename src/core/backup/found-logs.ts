@@ -8,15 +8,15 @@ export interface FoundLog {
   readonly name: string;
   /** Set if a log of another shard has taken its name. Then `name` is its second name. */
   readonly isHidden?: true;
-  /** The newest state, even if it comes from after the moment. */
+  /** The newest state, even if it comes from after the restore point. */
   readonly state: LogState;
   readonly deleted: boolean;
-  /** The next sequence number, at the moment. */
+  /** The next sequence number, at the restore point. */
   readonly tail: Seq;
-  /** The time of the log's last entry, at the moment. */
+  /** The time of the log's last entry, at the restore point. */
   readonly timestamp: number;
-  /** Whether the log changed after the moment. */
-  readonly isCut: boolean;
+  /** Whether the log changed after the restore point. */
+  readonly hasLaterChanges: boolean;
   /** The producer of the batch without records that closed the log. */
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */

@@ -1,10 +1,11 @@
+import { viewOf } from "../log/bytes.ts";
 import { crc32c } from "../raft/crc32c.ts";
 
 /**
- * What is wrong with a backup. `cut`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
+ * What is wrong with a backup. `truncated`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
  * is not a backup. `newer`: a later version wrote it. `other`: it continues another backup.
  */
-type Fault = "cut" | "damaged" | "foreign" | "newer" | "other";
+type Fault = "truncated" | "damaged" | "foreign" | "newer" | "other";
 
 /** A backup can't be downloaded or read to its end. */
 export class BackupError extends Error {
@@ -49,22 +50,18 @@ export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
       head ??= pieces.take(headBytes);
       const payload = head && pieces.take(lengthIn(head));
       if (head === null || payload === null) break;
-      if (checksumOf(head.subarray(0, 4), payload) !== numberAt(head, 4)) throw damaged();
+      if (checksumOf(head.subarray(0, 4), payload) !== viewOf(head).getUint32(4)) throw damaged();
       yield payload;
       head = null;
     }
   }
-  if (head !== null || pieces.length > 0) throw new BackupError("cut", "It was cut off in the middle.");
+  if (head !== null || pieces.length > 0) throw new BackupError("truncated", "It was cut off in the middle.");
 }
 
 function lengthIn(head: Uint8Array): number {
-  const length = numberAt(head, 0);
+  const length = viewOf(head).getUint32(0);
   if (length > payloadBytesMax) throw damaged();
   return length;
-}
-
-function numberAt(bytes: Uint8Array, at: number): number {
-  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
 }
 
 function damaged(): BackupError {

@@ -1,8 +1,9 @@
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
-import { decodeRecords, encodeRecords } from "../log/records.ts";
-import { isIncomplete, isRule, plainSettings } from "../log/state.ts";
+import { sliceBatch } from "../log/records.ts";
+import { isIncomplete, keepAll } from "../log/state.ts";
+import { settingsOf } from "../log/state-codec.ts";
 import {
   type Batch,
   type LogEntry,
@@ -14,13 +15,13 @@ import {
 } from "../log/types.ts";
 import { logKey, type Selection, type Source, type Target } from "./contents.ts";
 import { BackupError } from "./frames.ts";
-import { isLate, type Moment } from "./moment.ts";
+import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
 export interface ReplayOptions {
   /** As in `Restored`. */
   readonly from: string;
-  readonly until: Moment;
+  readonly until: RestorePoint;
   /** Whether logs lose their retention and their time to live, which would remove old records at once. */
   readonly keepsAll: boolean;
   /** The tails of the logs that an earlier run has begun, by name. */
@@ -89,7 +90,7 @@ class Replay {
     const { timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
-    // At the backup's moment, the nodes had forgotten the producer of such an old batch. The producer may have begun again.
+    // At the time of the backup, the nodes had forgotten the producer of such an old batch. The producer may have begun again.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
@@ -141,28 +142,20 @@ class Replay {
 
   *finish(target: Target): Generator<RestoreCommand> {
     const { log, state } = target;
-    const { tail, timestamp, deleted, isCut } = log;
+    const { tail, timestamp, deleted, hasLaterChanges } = log;
     // This log was being restored when it was backed up, so it has only a part of its records.
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
-    const { retention, ttlSeconds, expiresAt } = this.#options.keepsAll ? plainSettings : state;
-    // What happened after the moment does not count.
-    const { closed, closedBy, writerSeq } = isCut
-      ? { closed: false, closedBy: null, writerSeq: null }
-      : state;
+    const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
+    const settings = settingsOf({ ...state, ...forever });
+    // What happened after the restore point does not count.
+    const open = { closed: false, closedBy: null, writerSeq: null };
+    const { closed, closedBy, writerSeq } = hasLaterChanges ? open : state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
-    const { fencingToken, archive, isPublic } = state;
-    const rest = { closed, closedBy, writerSeq, fencingToken, retention, archive, ttlSeconds, expiresAt };
-    const producer = isCut ? null : log.closedBy;
-    const last = {
-      tail,
-      state: { earliest, ...rest, ...(isPublic && { isPublic }) },
-      timestamp,
-      producer,
-      deleted,
-    };
-    yield this.#step(target, { kind: "finish", ...last });
+    const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken: state.fencingToken };
+    const producer = hasLaterChanges ? null : log.closedBy;
+    yield this.#step(target, { kind: "finish", tail, state: last, timestamp, producer, deleted });
   }
 
   /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
@@ -179,8 +172,7 @@ class Replay {
     this.#tails.set(target, start);
     const { anchor = start, subOffset = 0 } = fork ?? {};
     const forked = source === undefined ? null : { sourceName: source.name, anchor, subOffset };
-    const settings = { contentType, ...(isRule(archive) && { archive }) };
-    yield this.#step(target, { kind: "begin", start, beyond, createdAt, fork: forked, ...settings });
+    yield this.#step(target, { kind: "begin", start, beyond, createdAt, fork: forked, contentType, archive });
   }
 
   *#skip(target: Target, to: Seq): Generator<RestoreCommand> {
@@ -209,6 +201,5 @@ function batchFrom({ from, until }: Source, entry: LogEntry): (Batch & { readonl
   if (first >= end) return null;
   if (end - first === batch.count || batch.records.length === 0)
     return { ...batch, start: toSeq(first), count: end - first };
-  const records = decodeRecords(batch.records).slice(first - start, end - start);
-  return { start: toSeq(first), count: end - first, records: encodeRecords(records) };
+  return { start: toSeq(first), ...sliceBatch(batch.records, first - start, end - start) };
 }

@@ -22,7 +22,7 @@ const magic = "timberline-backup";
 
 /**
  * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
- * slots. A shard begins with a head. Its rows follow in order, with archived rows between them. Its end has its moment and its
+ * slots. A shard begins with a head. Its rows follow in order, with archived rows between them. Its end has its point in time and its
  * range of slots. Only logs in that range count: a split leaves rows of the other half in both shards. Each section is one frame.
  * Indexes, and so the ids of logs, count in each shard alone.
  */
@@ -195,7 +195,7 @@ export async function* sectionsOf(
     position.pass(section);
     yield section;
   }
-  if (!position.isWhole) throw new BackupError("cut", "Its end is missing.");
+  if (!position.isWhole) throw new BackupError("truncated", "Its end is missing.");
 }
 
 /** The error for a section that can't come next. */

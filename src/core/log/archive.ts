@@ -1,10 +1,11 @@
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
+import type { ArchiveRule } from "./settings.ts";
 import { allSlots, hasSlot } from "./slot.ts";
 import { isExpired, isRule } from "./state.ts";
 import { type Span, seek } from "./sweep.ts";
-import { type ArchiveEntry, type ArchiveRule, type LogId, type Segment, toSeq } from "./types.ts";
+import { type ArchiveEntry, type LogId, type Segment, toSeq } from "./types.ts";
 import {
   type BatchPosition,
   firstNeeded,

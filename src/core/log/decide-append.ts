@@ -14,7 +14,8 @@ import {
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { Altered, Appended, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
-import { type Home, slotToStore } from "./slot.ts";
+import { isSame } from "./settings.ts";
+import { type Scope, slotToStore } from "./slot.ts";
 import { isRenewalDue, plainAppend, plainState } from "./state.ts";
 import {
   type AppendCommand,
@@ -44,14 +45,14 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
 }
 
 /** Creates a log and stores its first batch, in one entry. For when an append may do that, see `autoCreates`. */
-export function decideFirstAppend(command: AppendCommand, now: number, home: Home): Decision {
+export function decideFirstAppend(command: AppendCommand, now: number, scope: Scope): Decision {
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
   const { name, count, records, producer, writerSeq, closes } = command;
   const position = { start: toSeq(0), bytes: 0, timestamp: now };
   const state: LogState = {
     ...plainState(position.start, now),
-    ...slotToStore(name, home),
+    ...slotToStore(name, scope),
     ...(closes && { closed: true, closedBy: producer }),
     contentType: command.creates === "typed" ? command.contentType : null,
     writerSeq,
@@ -91,7 +92,6 @@ function takes(logType: string | null, type: string | null): boolean {
 /** Most appends change only the end of the log: their entry holds only the batch. */
 function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const { count, records, producer, writerSeq, closes } = command;
-  const { state } = subject.incarnation;
   const change: Partial<LogState> = {
     ...(writerSeq === null ? {} : { writerSeq }),
     ...(closes ? { closed: true, closedBy: producer } : {}),
@@ -100,7 +100,7 @@ function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const isPlain = writerSeq === null && !closes;
   const entry = isPlain ? plain : { ...alteration(subject, change), batch: { count, records }, producer };
   const outcome = (index: Index, term: Term): Appended =>
-    appended(plain, index, term, producer?.seq ?? null, closes || state.closed);
+    appended(plain, index, term, producer?.seq ?? null, closes);
   return propose(entry, outcome);
 }
 
@@ -224,7 +224,7 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   const { incarnation, tail } = subject;
   const { closed, closedBy } = incarnation.state;
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
-  if (closed && closedBy !== null && isSame(producer, closedBy)) return retry(subject);
+  if (closed && isSame(producer, closedBy)) return retry(subject);
   const verdict = checkProducer(producer, subject);
   const refusal = verdict?.kind === "refused" ? verdict.refusal : null;
   // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.
@@ -238,10 +238,6 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
 }
 
 const retry = (subject: Subject): Decision => answer({ ...altered(subject, {}), duplicate: true });
-
-function isSame(a: ProducerTuple, b: ProducerTuple): boolean {
-  return a.id === b.id && a.epoch === b.epoch && a.seq === b.seq;
-}
 
 /** A writer that takes over needs the position at which its token took effect, so each attempt gets the answer of the first. */
 export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {

@@ -61,7 +61,7 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   const present = appSnapshotOf(incarnation.id, view);
   if (present !== null && present.before >= before)
     return answer({ kind: "snapshot", before: present.before, stored: false });
-  // A name's new incarnation begins at the old incarnation's tail. A snapshot at that position has the state of the old incarnation.
+  // A new incarnation begins at the tail of the old one, so a snapshot at that position has the old state.
   const isOfEarlier = before === start && start > 0 && fork === null && restored === null;
   if (before < earliest || isOfEarlier) return refuse({ reason: "trimmed", earliest, tail });
   const entry = metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));

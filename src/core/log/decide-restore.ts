@@ -13,7 +13,7 @@ import {
 } from "./decision.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
-import { type Home, holds, slotOfLog, slotToStore } from "./slot.ts";
+import { holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type AppSnapshotStep,
@@ -29,10 +29,10 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
+import { endOfName, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /** Decides a step of a restore. It touches no other incarnation of the same name. */
-export function decideRestore(command: RestoreCommand, view: LogView, now: number, home: Home): Decision {
+export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
   const { name, from, step } = command;
   const incarnation = view.incarnation(name);
   const isOurs = incarnation?.state.restored?.from === from;
@@ -40,7 +40,7 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
   const isThere = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
   if (!isThere)
     return step.kind === "begin"
-      ? begin(command, step, view, now, home)
+      ? begin(command, step, view, now, scope)
       : refuse({ reason: "log-not-found" });
   const tail = view.tail(incarnation.id);
   if (step.kind === "begin" || !isIncomplete(incarnation))
@@ -57,7 +57,7 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
     case "snapshot":
       return restoreAppSnapshot(step, subject);
     case "finish":
-      return finish(step, { ...subject, now: step.state.ttlSeconds === null ? step.timestamp : now });
+      return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
 }
 
@@ -72,24 +72,22 @@ function begin(
   step: BeginStep,
   view: LogView,
   now: number,
-  home: Home,
+  scope: Scope,
 ): Decision {
   const newest = view.incarnation(name);
   if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
-  const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
-  const beyond = toSeq(Math.max(step.beyond, before));
-  const settings = { contentType, archive };
   const own = {
     ...plainState(start, createdAt),
-    beyond,
-    ...settings,
+    beyond: toSeq(Math.max(step.beyond, endOfName(newest, view))),
+    contentType,
+    archive,
     restored: { from, denseFrom: start, until: null },
     changedAt: { incarnation: now, fencingToken: now, settings: now },
   };
   const state =
-    step.fork === null ? { ...own, ...slotToStore(name, home) } : forked(own, step.fork, from, view, home);
+    step.fork === null ? { ...own, ...slotToStore(name, scope) } : forked(own, step.fork, from, view, scope);
   if ("reason" in state) return refuse(state);
   const empty = { bytes: 0, batch: null, producer: null };
   return proposed({ kind: "create", name, start, timestamp: createdAt, state, ...empty }, start);
@@ -101,9 +99,9 @@ function forked(
   fork: NonNullable<BeginStep["fork"]>,
   from: string,
   view: LogView,
-  { slots }: Home,
+  { slots }: Scope,
 ): LogState | Refusal {
-  const source: Incarnation | null = view.incarnation(fork.sourceName);
+  const source = view.incarnation(fork.sourceName);
   if (source === null || source.deleted || !holds(slots, source) || source.state.restored?.from !== from)
     return { reason: "source-not-found" };
   const { seq: tail } = view.tail(source.id);

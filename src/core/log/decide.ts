@@ -29,7 +29,9 @@ import {
 } from "./decision.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
-import { everywhere, type Home, holds, movedTo, slotOfLog, slotToStore } from "./slot.ts";
+import type { Settings } from "./settings.ts";
+import { fixedKeys, isSame, mapSettings } from "./settings.ts";
+import { everywhere, holds, movedTo, type Scope, slotOfLog, slotToStore } from "./slot.ts";
 import { isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
 import {
   type Command,
@@ -39,10 +41,9 @@ import {
   type LogState,
   type RestoreCommand,
   type Seq,
-  type Settings,
   toSeq,
 } from "./types.ts";
-import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
+import { endOfName, type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /**
  * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
@@ -56,9 +57,9 @@ export function decide(
   view: LogView,
   now: number,
   beganAt = now,
-  home = everywhere,
+  scope = everywhere,
 ): Decision {
-  const decision = decideAtOnce(command, view, { now, beganAt }, home);
+  const decision = decideAtOnce(command, view, { now, beganAt }, scope);
   const isLate = decision.kind === "propose" && isOvertaken(command, view, now, beganAt);
   return isLate ? refuse({ reason: "overtaken" }) : unlessDryRun(command, decision);
 }
@@ -103,22 +104,22 @@ interface Times {
   readonly beganAt: number;
 }
 
-function decideAtOnce(command: Command, view: LogView, times: Times, home: Home): Decision {
+function decideAtOnce(command: Command, view: LogView, times: Times, scope: Scope): Decision {
   const { now } = times;
   const incarnation = view.incarnation(command.name);
-  const slot = movedTo(command.name, incarnation, view, home.slots);
+  const slot = movedTo(command.name, incarnation, view, scope.slots);
   if (slot !== null) return refuse({ reason: "moved", slot });
-  if (command.kind === "create") return decideCreate(command, incarnation, view, times, home);
-  if (command.kind === "restore") return decideRestore(command, view, now, home);
-  if (incarnation === null) return decideNewName(command, now, home);
+  if (command.kind === "create") return decideCreate(command, incarnation, view, times, scope);
+  if (command.kind === "restore") return decideRestore(command, view, now, scope);
+  if (incarnation === null) return decideNewName(command, now, scope);
   const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
   if (incarnation.deleted) return refuse(absence(subject));
   if (!isExpired(incarnation.state, subject.tail, now)) return decideOn(command, subject);
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
 }
 
-function decideNewName(command: Command, now: number, home: Home): Decision {
-  if (command.kind === "append" && mayAutoCreate(command)) return decideFirstAppend(command, now, home);
+function decideNewName(command: Command, now: number, scope: Scope): Decision {
+  if (command.kind === "append" && mayAutoCreate(command)) return decideFirstAppend(command, now, scope);
   return refuse({ reason: "log-not-found" });
 }
 
@@ -163,22 +164,21 @@ function decideCreate(
   newest: Incarnation | null,
   view: LogView,
   times: Times,
-  home: Home,
+  scope: Scope,
 ): Decision {
   const { now } = times;
   if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, times);
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);
-  const before = newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond);
-  const beyond = toSeq(before);
-  if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, home });
+  const beyond = endOfName(newest, view);
+  if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, scope });
   // A new incarnation continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
   // depend on the old incarnations: an earlier clock may have been wrong.
   return begin(command, {
     ...plainState(beyond, now),
     ...command.settings,
-    ...slotToStore(command.name, home),
+    ...slotToStore(command.name, scope),
   });
 }
 
@@ -205,23 +205,10 @@ function decideExisting(
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
-type Changeable = Settings[CreateCommand["sets"][number]];
-
-/** Whether two values of the same setting are the same. */
-function isSame(a: Changeable = false, b: Changeable = false): boolean {
-  if (typeof a === "boolean") return a === b;
-  const others = new Map<string, number | null>(Object.entries(b));
-  return Object.entries(a).every(([name, bound]) => bound === others.get(name));
-}
-
-function isAsAsked({ settings, closed, fork }: CreateCommand, state: LogState): boolean {
-  const wanted = fork === null ? settings : inheriting(settings, state);
-  const isAlike =
-    wanted.contentType === state.contentType &&
-    wanted.ttlSeconds === state.ttlSeconds &&
-    wanted.expiresAt === state.expiresAt &&
-    closed === state.closed;
-  return isAlike && isSameFork(fork, state);
+function isAsAsked(command: CreateCommand, state: LogState): boolean {
+  const wanted = command.fork === null ? command.settings : inheriting(command, state);
+  const isAlike = fixedKeys.every((key) => isSame(wanted[key], state[key]));
+  return isAlike && command.closed === state.closed && isSameFork(command.fork, state);
 }
 
 function isSameFork(asked: ForkRequest | null, { fork }: LogState): boolean {
@@ -230,21 +217,23 @@ function isSameFork(asked: ForkRequest | null, { fork }: LogState): boolean {
   return isSameAnchor && asked.sourceName === fork.sourceName && asked.subOffset === fork.subOffset;
 }
 
-/** Settings that a fork does not name come from its source. */
-function inheriting(settings: Settings, source: Settings): Settings {
-  const isTimed = settings.ttlSeconds !== null || settings.expiresAt !== null;
-  const { ttlSeconds, expiresAt } = isTimed ? settings : source;
-  return { ...settings, contentType: settings.contentType ?? source.contentType, ttlSeconds, expiresAt };
+/** The settings of a fork. A fork that names one way to expire inherits neither. */
+function inheriting({ settings, sets }: CreateCommand, source: Settings): Settings {
+  const inherited = mapSettings<Partial<Settings>>(({ isInherited, default: unset }, key) =>
+    isInherited && !sets.includes(key) && isSame(settings[key], unset) ? source[key] : undefined,
+  );
+  const { ttlS, expiresAt } = settings;
+  return { ...settings, ...inherited, ...((ttlS ?? expiresAt) !== null && { ttlS, expiresAt }) };
 }
 
 function decideFork(
   command: CreateCommand,
   asked: ForkRequest,
   view: LogView,
-  { now, beyond, home }: { readonly now: number; readonly beyond: Seq; readonly home: Home },
+  { now, beyond, scope }: { readonly now: number; readonly beyond: Seq; readonly scope: Scope },
 ): Decision {
   const source = view.incarnation(asked.sourceName);
-  if (source === null || !holds(home.slots, source)) return refuse({ reason: "source-not-found" });
+  if (source === null || !holds(scope.slots, source)) return refuse({ reason: "source-not-found" });
   if (isOver(source, view, now))
     return refuse({ reason: isHeld(source.id, view) ? "source-gone" : "source-not-found" });
   if (isIncomplete(source)) return refuse({ reason: "log-incomplete" });
@@ -252,7 +241,7 @@ function decideFork(
   const anchor = toSeq(asked.anchor ?? tail.seq);
   const at = toSeq(asked.at ?? anchor);
   const lineage = lineageOf(source, at);
-  const settings = inheriting(command.settings, source.state);
+  const settings = inheriting(command, source.state);
   const refusal = forkRefusal(source.state.earliest, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
   if (refusal !== null) return refuse(refusal);
   // Records that the source has inherited may have no media type.

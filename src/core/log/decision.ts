@@ -2,6 +2,7 @@ import type { Index, Term } from "../raft/types.ts";
 import { softInvariant } from "../soft-invariant.ts";
 import { ENTRY_BYTES_MAX } from "./limits.ts";
 import type { Outcome, Refusal } from "./outcome.ts";
+import { settingKeys } from "./settings.ts";
 import {
   type AlterEntry,
   type Batch,
@@ -22,7 +23,7 @@ export type Decision =
   /** `unwritten` is the entry that a dry run would have proposed. */
   | { readonly kind: "answer"; readonly outcome: Outcome; readonly unwritten?: LogEntry };
 
-/** An entry to replicate. `outcome` is called once the entry is committed. */
+/** An entry to replicate. `outcome` is called as soon as the entry has its index. Its result is held back until the commit. */
 export interface Proposal {
   readonly kind: "propose";
   readonly entry: LogEntry;
@@ -81,7 +82,7 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
   return {
     ...incarnation.state.changedAt,
     ...(change.fencingToken !== undefined && { fencingToken: now }),
-    ...((change.retention ?? change.archive ?? change.isPublic) !== undefined && { settings: now }),
+    ...(settingKeys.some((key) => key in change) && { settings: now }),
   };
 }
 

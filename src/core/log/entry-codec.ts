@@ -3,12 +3,13 @@ import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
   CodecError,
+  fromEntry,
   listOf,
   nullable,
   pack,
   toBoolean,
   toBytes,
-  toList,
+  toEntry,
   toNatural,
   toPosition,
   toRaftIndex,
@@ -45,18 +46,14 @@ const segment = tuple<Segment>({
 
 const state = { write: encodeLogState, read: (field: unknown) => decodeLogState(toBytes(field)) };
 const position = { log: toRaftIndex, start: toPosition, bytes: toNatural };
+const batch = nullable(tuple<Batch>({ count: toNatural, records: toBytes }));
+const appended = { producer: nullable(producerCodec), batch };
 
-/** The fields after an entry's tag and timestamp. A batch follows them. Appends are the hot path, and are coded by hand. */
+/** The fields after an entry's tag and timestamp. Appends are the hot path, and are coded by hand. */
 const codecs = {
-  create: tuple({
-    name: toText,
-    start: toPosition,
-    bytes: toNatural,
-    state,
-    producer: nullable(producerCodec),
-  }),
+  create: tuple({ name: toText, start: toPosition, bytes: toNatural, state, ...appended }),
   delete: tuple({ name: toText, ...position, state }),
-  alter: tuple({ name: toText, ...position, trims: toBoolean, state, producer: nullable(producerCodec) }),
+  alter: tuple({ name: toText, ...position, trims: toBoolean, state, ...appended }),
   metadata: tuple({ ...position, key: toText, value: nullable(toBytes) }),
   archive: tuple({ name: toText, ...position, state, segment }),
 };
@@ -73,9 +70,9 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
       return [log, start, count, records, bytes, ...(producer === null ? [] : producerCodec.write(producer))];
     }
     case "create":
-      return [...codecs.create.write(entry), ...batchFields(entry.batch)];
+      return codecs.create.write(entry);
     case "alter":
-      return [...codecs.alter.write(entry), ...batchFields(entry.batch)];
+      return codecs.alter.write(entry);
     case "delete":
       return codecs.delete.write(entry);
     case "metadata":
@@ -88,18 +85,12 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
 /** Whether the data of a Raft entry sets metadata. The tag follows the length of the packed list and the format, one byte each. */
 export const isMetadata = (data: Uint8Array): boolean => data[2] === tags.metadata;
 
-const batchFields = (batch: Batch | null): readonly unknown[] =>
-  batch === null ? [] : [batch.count, batch.records];
-
 /** Decodes what `encodeLogEntry` gave. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
   const [tag, time, ...fields] = unpack(data);
   const kind = kinds.get(tag);
   if (kind === undefined) throw new CodecError("an entry's kind is not known");
-  return toLogEntry(kind, toNatural(time), fields);
-}
-
-function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly unknown[]): LogEntry {
+  const timestamp = toNatural(time);
   switch (kind) {
     case "append": {
       const [log, start, count, records, bytes, ...producer] = fields;
@@ -115,9 +106,9 @@ function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly 
       };
     }
     case "create":
-      return { kind, timestamp, ...codecs.create.read(fields), batch: toBatch(fields.slice(5)) };
+      return { kind, timestamp, ...codecs.create.read(fields) };
     case "alter":
-      return { kind, timestamp, ...codecs.alter.read(fields), batch: toBatch(fields.slice(7)) };
+      return { kind, timestamp, ...codecs.alter.read(fields) };
     case "delete":
       return { kind, timestamp, ...codecs.delete.read(fields) };
     case "metadata":
@@ -127,10 +118,6 @@ function toLogEntry(kind: LogEntry["kind"], timestamp: number, fields: readonly 
   }
 }
 
-function toBatch([count, records]: readonly unknown[]): Batch | null {
-  return count === undefined ? null : { count: toNatural(count), records: toBytes(records) };
-}
-
 /** The records that an entry appends; null if it appends none. */
 export function batchOf(entry: LogEntry): Batch | null {
   if (entry.kind === "append") return entry;
@@ -138,9 +125,7 @@ export function batchOf(entry: LogEntry): Batch | null {
 }
 
 /** The bytes of a block of a segment: entries with batches. */
-export function encodeBlock(entries: readonly Entry[]): Uint8Array {
-  return pack(entries.map(({ index, term, checksum, data }) => [index, term, checksum, data]));
-}
+export const encodeBlock = (entries: readonly Entry[]): Uint8Array => pack(entries.map(fromEntry));
 
 /** The entries of an intact block. Their data are views on `bytes`. Throws `CodecError`. */
 export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
@@ -148,12 +133,4 @@ export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes
 /** Whether these are the bytes that a segment's entry names. */
 export function isIntactBlock(bytes: Uint8Array, { length, checksum }: Block): boolean {
   return bytes.length === length && crc32c(bytes) === checksum;
-}
-
-function toEntry(value: unknown): Entry {
-  const [index, term, checksum, data] = toList(value);
-  return {
-    ...{ index: toRaftIndex(index), term: toNatural(term), kind: "command" },
-    ...{ checksum: toNatural(checksum), data: toBytes(data) },
-  };
 }

@@ -4,7 +4,7 @@ import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack }
 import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 
-/** The part of a consumer that its metadata entry holds. The consumer's version is the metadata entry's version. */
+/** The part of a consumer that its metadata entry holds. That entry's version is the consumer's. */
 type StoredConsumer = Omit<Consumer, "version">;
 
 /** A new leader's clock may be behind by a tenth of the lease. */
@@ -108,7 +108,7 @@ const limitsCodec = tuple<Limits>({
   subscriptions: bound,
 });
 
-/** The metadata entry that stores limits. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
+/** Limits as the value of a metadata entry. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
 export const encodeLimits = (limits: Limits): Uint8Array => pack(limitsCodec.write(limits));
 
 /** Decodes what `encodeLimits` gave. Throws `CodecError`. */

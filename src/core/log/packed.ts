@@ -1,8 +1,7 @@
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { firstFormat, newestFormat } from "../raft/format.ts";
 import { entryKinds } from "../raft/messages.ts";
-import type { Entry } from "../raft/types.ts";
-import { type Index, toIndex } from "../raft/types.ts";
+import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { type Seq, toSeq } from "./types.ts";
 
 const encoder = new Encoder();
@@ -60,12 +59,7 @@ export function toList(field: unknown): readonly unknown[] {
 
 export function toBoolean(field: unknown): boolean {
   if (typeof field === "boolean") return field;
-  throw new CodecError("a truth value is missing");
-}
-
-/** Converts a field that may be null or missing, for example at the end of a shorter list. */
-export function toNullable<T>(field: unknown, convert: (field: unknown) => T): T | null {
-  return field === null || field === undefined ? null : convert(field);
+  throw new CodecError("a boolean is missing");
 }
 
 /** Writes a value as one field of a packed list, and reads it back. `read` throws `CodecError`. */
@@ -102,11 +96,12 @@ export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
   };
 }
 
+/** A field that may be null, or missing at the end of a shorter list. */
 export function nullable<T>(form: Form<T>): Codec<T | null> {
   const { write, read } = codecOf(form);
   return {
     write: (value) => (value === null ? null : write(value)),
-    read: (field) => toNullable(field, read),
+    read: (field) => (field === null || field === undefined ? null : read(field)),
   };
 }
 
@@ -120,7 +115,7 @@ export class CodecError extends Error {
   override readonly name = "CodecError";
 }
 
-/** An entry as a list. Backups use this form too. */
+/** An entry as a list. Backups and segments use this form too. */
 export function fromEntry({ index, term, kind, checksum, data }: Entry): readonly unknown[] {
   return [index, term, entryKinds.indexOf(kind), checksum, data];
 }

@@ -52,7 +52,7 @@ export const isWhole = ({ from, until }: Slots): boolean => until - from === SLO
 
 export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <= slot && slot < until;
 
-/** Where a split cuts these slots. */
+/** The split point of these slots. */
 export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
 
 /** Whether both halves would be large enough for a cluster of at most `shards` shards. So no shard needs to count the others. */
@@ -64,18 +64,18 @@ export const holds = (slots: Slots, log: Pick<Incarnation, "name" | "state">): b
   isWhole(slots) || systemLogs.includes(log.name) || hasSlot(slots, slotOfLog(log));
 
 /** Where a command is decided. */
-export interface Home {
+export interface Scope {
   /** The slots of the shard. */
   readonly slots: Slots;
   /** The slot by which the request has found the shard, if that is not the slot of its log's name. */
   readonly slot?: number | undefined;
 }
 
-/** The home of all logs of a cluster with one shard. */
-export const everywhere: Home = { slots: allSlots };
+/** The scope of every command in a cluster with one shard. */
+export const everywhere: Scope = { slots: allSlots };
 
 /** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another shard. */
-export function slotToStore(name: string, { slots, slot }: Home): Pick<Incarnation["state"], "slot"> {
+export function slotToStore(name: string, { slots, slot }: Scope): Pick<Incarnation["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
@@ -99,7 +99,7 @@ export const shardIdOf = (shard: string): string => shard.split("~")[1] ?? "0";
 /** The first slot of the shard with this name. */
 export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(shard).padEnd(4, "0"), 16);
 
-/** The slots of a node's shard, unless splits have cut them. The shards of a bootstrap have equal shares (decision 24). */
+/** The slots of a node's shard, unless splits have divided them. The shards of a bootstrap have equal shares (decision 24). */
 export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "shards">): Slots {
   const [from, share] = [firstSlotOf(shard), SLOTS / shards];
   return { from, until: from - (from % share) + share };

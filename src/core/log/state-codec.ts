@@ -1,4 +1,6 @@
 import {
+  CodecError,
+  type Layout,
   listOf,
   nullable,
   pack,
@@ -10,11 +12,11 @@ import {
   tuple,
   unpack,
 } from "./packed.ts";
+import { isSame, type Settings } from "./settings.ts";
+import { plainSettings } from "./state.ts";
 import type { ChangeTimes, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 export const producerCodec = tuple<ProducerTuple>({ id: toText, epoch: toNatural, seq: toNatural });
-
-const bound = nullable(toNatural);
 
 const forkCodec = tuple<Fork>({
   source: toRaftIndex,
@@ -25,12 +27,15 @@ const forkCodec = tuple<Fork>({
   slot: toNatural,
 });
 
+/** The fields that few states have. They follow the settings, and are stored only if they are needed. */
+type RareField = "slot" | "fencedAt" | "isAutoCreated";
+
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
-type StoredState = Omit<LogState, "changedAt" | "slot" | "isPublic" | "fencedAt" | "isAutoCreated"> & {
+type StoredState = Omit<LogState, keyof Settings | RareField | "changedAt"> & {
   changedAt: ChangeTimes | null;
 };
 
-const stateCodec = tuple<StoredState>({
+const layout: Layout<StoredState> = {
   start: toPosition,
   createdAt: toNatural,
   earliest: toPosition,
@@ -38,40 +43,41 @@ const stateCodec = tuple<StoredState>({
   closedBy: nullable(producerCodec),
   fencingToken: nullable(toText),
   writerSeq: nullable(toText),
-  contentType: nullable(toText),
-  retention: tuple({ ageMs: bound, bytes: bound, records: bound }),
-  ttlSeconds: bound,
-  expiresAt: bound,
   fork: nullable(forkCodec),
   trimmedBytes: toNatural,
   beyond: toPosition,
   restored: nullable(tuple({ from: toText, denseFrom: nullable(toPosition), until: nullable(toPosition) })),
   archived: toPosition,
-  archive: tuple({ afterBytes: bound, afterAgeMs: bound }),
   changedAt: nullable(tuple({ incarnation: toNatural, fencingToken: toNatural, settings: toNatural })),
-});
+};
 
+const stateCodec = tuple<StoredState>(layout);
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
-/** The index of a state's slot, which the other optional fields follow. They are stored only if they are needed. */
-const slotAt = 18;
+/**
+ * The settings of a state that differ from their defaults. Every unknown key counts as a setting, so that an older version passes
+ * on what a newer one has set.
+ */
+export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState): Partial<Settings> {
+  const settings = Object.entries(state).filter(([key]) => !(key in layout));
+  return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
+}
 
 /** A log's state, as stored in its rows. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, isPublic, fencedAt = null, isAutoCreated = null } = state;
-  const rare = [slot, isPublic || null, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
-  return pack([...fields, ...rare.slice(0, rare.findLastIndex((field) => field !== null) + 1)]);
+  const { slot = null, fencedAt = null, isAutoCreated = null } = state;
+  const rare = [slot, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
+  return pack([fields, settingsOf(state), ...rare.slice(0, rare.findLastIndex((one) => one !== null) + 1)]);
 }
 
 /** Decodes what `encodeLogState` gave. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
-  const fields = unpack(bytes);
-  const state = stateCodec.read(fields);
-  const [slot = null, isPublic = null, fencedAt = null, isAutoCreated = null] = fields.slice(slotAt);
+  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null] = unpack(bytes);
+  if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
+  const state = Object.assign(stateCodec.read(fields), plainSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
-  if (isPublic !== null) Object.assign(state, { isPublic: toBoolean(isPublic) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
   const { createdAt: at, changedAt } = state;

@@ -1,32 +1,14 @@
-import type {
-  AppendCommand,
-  ArchiveRule,
-  Batch,
-  Command,
-  CreateCommand,
-  LogState,
-  Retention,
-  Seq,
-  Settings,
-} from "./types.ts";
+import type { ArchiveRule, Settings } from "./settings.ts";
+import { mapSettings } from "./settings.ts";
+import type { AppendCommand, Batch, Command, CreateCommand, LogState, Seq } from "./types.ts";
 import type { Incarnation, LogView, Tail } from "./view.ts";
 
-export const keepAll: Retention = { ageMs: null, bytes: null, records: null };
+export const plainSettings: Settings = mapSettings((setting) => setting.default);
+export const { retention: keepAll, archive: archiveByDefault } = plainSettings;
 
-/** A log without a rule of its own follows the cluster's rule. */
-export const archiveByDefault: ArchiveRule = { afterBytes: null, afterAgeMs: null };
-
-/** Whether a log has a rule of its own. */
+/** Whether a log has an archive rule of its own. Otherwise it follows the cluster's rule. */
 export const isRule = ({ afterBytes, afterAgeMs }: ArchiveRule): boolean =>
   afterBytes !== null || afterAgeMs !== null;
-
-export const plainSettings: Settings = {
-  contentType: null,
-  retention: keepAll,
-  archive: archiveByDefault,
-  ttlSeconds: null,
-  expiresAt: null,
-};
 
 /** The state of a log that was just created with default settings. */
 export function plainState(start: Seq, createdAt: number): LogState {
@@ -55,14 +37,14 @@ export function plainState(start: Seq, createdAt: number): LogState {
 const renewalShare = 0.1;
 
 /** Whether a read at `now` must renew the log. */
-export function isRenewalDue({ ttlSeconds }: Settings, { timestamp }: Tail, now: number): boolean {
-  return ttlSeconds !== null && now - timestamp > ttlSeconds * 1_000 * renewalShare;
+export function isRenewalDue({ ttlS }: Settings, { timestamp }: Tail, now: number): boolean {
+  return ttlS !== null && now - timestamp > ttlS * 1_000 * renewalShare;
 }
 
 /** Whether a log's time is over. */
-export function isExpired({ ttlSeconds, expiresAt }: Settings, { timestamp }: Tail, now: number): boolean {
+export function isExpired({ ttlS, expiresAt }: Settings, { timestamp }: Tail, now: number): boolean {
   if (expiresAt !== null && now >= expiresAt) return true;
-  return ttlSeconds !== null && now - timestamp >= ttlSeconds * 1_000 * (1 + renewalShare);
+  return ttlS !== null && now - timestamp >= ttlS * 1_000 * (1 + renewalShare);
 }
 
 /** Whether the newest incarnation of a name is over: it was deleted, or its time is over. */
@@ -75,12 +57,12 @@ export function isIncomplete({ state: { restored } }: Pick<Incarnation, "state">
   return restored !== null && restored.denseFrom !== null;
 }
 
-type CreateParts = Partial<Omit<CreateCommand, "kind" | "name">>;
-type AppendParts = Partial<Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | keyof Batch>>;
+type CreateOptions = Partial<Omit<CreateCommand, "kind" | "name">>;
+type AppendOptions = Partial<Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | keyof Batch>>;
 
-/** A command that creates a log unless it exists. What `parts` leaves out has its default. */
-export function createCommand(name: string, parts: CreateParts = {}): CreateCommand {
-  const nothing = {
+/** A command that creates a log unless it exists. What `options` leaves out has its default. */
+export function createCommand(name: string, options: CreateOptions = {}): CreateCommand {
+  const defaults = {
     settings: plainSettings,
     closed: false,
     batch: null,
@@ -88,11 +70,11 @@ export function createCommand(name: string, parts: CreateParts = {}): CreateComm
     existing: "keep",
     sets: ["retention"],
   } as const;
-  return { kind: "create", name, ...nothing, ...parts };
+  return { kind: "create", name, ...defaults, ...options };
 }
 
 /** The options of an append that asks for nothing but to store its records. */
-export const plainAppend: Required<Omit<AppendParts, "creates">> = {
+export const plainAppend: Required<Omit<AppendOptions, "creates">> = {
   expectedSeq: null,
   producer: null,
   fencingToken: null,
@@ -101,13 +83,13 @@ export const plainAppend: Required<Omit<AppendParts, "creates">> = {
   closes: false,
 };
 
-/** A command that appends a batch, with only the conditions in `parts`. */
+/** A command that appends a batch, with only the conditions in `options`. */
 export function appendCommand(
   name: string,
   { count, records }: Batch,
-  parts: AppendParts = {},
+  options: AppendOptions = {},
 ): AppendCommand {
-  return { kind: "append", name, count, records, ...plainAppend, ...parts };
+  return { kind: "append", name, count, records, ...plainAppend, ...options };
 }
 
 /** Whether a command is an append that may create its log, and expects no earlier records. */

@@ -19,8 +19,8 @@ const quietMs = 3_600_000;
 
 /** See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log ends if it is not used. */
 function trimOfProducers(subject: Subject): LogEntry | null {
-  const { earliest, ttlSeconds } = subject.incarnation.state;
-  const isDue = ttlSeconds === null && subject.now - subject.tail.timestamp > quietMs;
+  const { earliest, ttlS } = subject.incarnation.state;
+  const isDue = ttlS === null && subject.now - subject.tail.timestamp > quietMs;
   return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 

@@ -1,4 +1,5 @@
 import type { Index, Term } from "../raft/types.ts";
+import type { ArchiveRule, Settings } from "./settings.ts";
 
 declare const seqBrand: unique symbol;
 
@@ -16,36 +17,6 @@ export interface ProducerTuple {
   readonly id: string;
   readonly epoch: number;
   readonly seq: number;
-}
-
-/** The settings of a log. Only `retention`, `archive` and `isPublic` can change after its creation. */
-export interface Settings {
-  /** The media type of all records, in lower case; null: none. */
-  readonly contentType: string | null;
-  readonly retention: Retention;
-  readonly archive: ArchiveRule;
-  /** Sliding: the log is deleted when it was neither read nor written for this long, s; null: never. */
-  readonly ttlSeconds: number | null;
-  /** When the log is deleted in any case, ms since the epoch; null: never. */
-  readonly expiresAt: number | null;
-  /** Whether its records can be read without a token. Absent: they can't. A fork does not inherit this. */
-  readonly isPublic?: boolean;
-}
-
-/** How much is kept at least. Older records are trimmed. Null: no such bound. */
-export interface Retention {
-  readonly ageMs: number | null;
-  /** Size of the records as they are stored. */
-  readonly bytes: number | null;
-  readonly records: number | null;
-}
-
-/** Which records move to the archive, as soon as they fill a segment. Without any bound, the cluster's rule applies. */
-export interface ArchiveRule {
-  /** A record moves once this many stored bytes follow it; null: no such bound. */
-  readonly afterBytes: number | null;
-  /** A record moves once it is older than this, ms; null: no such bound. */
-  readonly afterAgeMs: number | null;
 }
 
 /** The state of an incarnation of a log, without its records. An entry that changes the state contains the whole state. */
@@ -94,7 +65,6 @@ export interface ChangeTimes {
   /** When this incarnation of the log began or ended. */
   readonly incarnation: number;
   readonly fencingToken: number;
-  /** `retention`, `archive` and `isPublic`. */
   readonly settings: number;
 }
 
@@ -156,7 +126,7 @@ export interface CreateCommand {
    * command is refused unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
-  readonly sets: readonly ("retention" | "archive" | "isPublic")[];
+  readonly sets: readonly (keyof Settings)[];
   /** The command is decided and answered as usual, but nothing is written. */
   readonly isDryRun?: true;
 }
@@ -346,21 +316,8 @@ export interface FinishStep {
 }
 
 /** The part of the state that is set last, because it could refuse or trim the records of the earlier steps. */
-export type FinalState = Omit<
-  LogState,
-  | "start"
-  | "beyond"
-  | "createdAt"
-  | "contentType"
-  | "fork"
-  | "trimmedBytes"
-  | "archived"
-  | "restored"
-  | "changedAt"
-  | "slot"
-  | "fencedAt"
-  | "isAutoCreated"
->;
+type FinalState = Partial<Settings> &
+  Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq">;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
 export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | SetMetadataEntry | ArchiveEntry;
@@ -374,7 +331,7 @@ interface EntryBase {
   readonly bytes: number;
 }
 
-/** Begins an incarnation of a log. The incarnation's id is this entry's Raft index. `start` continues where an earlier incarnation ended. */
+/** Begins an incarnation, whose id is this entry's Raft index. `start` continues where the previous one ended. */
 export interface CreateEntry extends EntryBase {
   readonly kind: "create";
   readonly name: string;

@@ -125,3 +125,7 @@ export function lineageOf({ id, state }: Incarnation, at: Seq): readonly Ancesto
   const clipped = inherited.map(({ log, until }) => ({ log, until: toSeq(Math.min(until, at)) }));
   return [...clipped, { log: id, until: at }];
 }
+
+/** No incarnation of a name has had a record at or beyond this number. */
+export const endOfName = (newest: Incarnation | null, view: LogView): Seq =>
+  toSeq(newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond));

@@ -1,6 +1,7 @@
 import type { Log } from "../../client/log.ts";
-import type { LogDescription, Retention } from "../../client/log-description.ts";
+import type { LogDescription } from "../../client/log-description.ts";
 import { timeUnits, unitOf } from "../../client/wording/text.ts";
+import type { Retention } from "../../core/log/settings.ts";
 import { type Access, logHref } from "../session.ts";
 import { type Change, Field, type Fields, limitField, limitIn } from "../widgets.tsx";
 

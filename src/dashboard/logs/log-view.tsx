@@ -2,8 +2,8 @@ import type { ComponentChildren } from "preact";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
-import { retentionText } from "../../client/wording/settings.ts";
-import { exactSpan, size } from "../../client/wording/text.ts";
+import { settingRows } from "../../client/wording/settings.ts";
+import { size } from "../../client/wording/text.ts";
 import { type Query, useQuery } from "../hooks.ts";
 import { logHref, useSession } from "../session.ts";
 import { Fact, Failure, Menu, Time } from "../widgets.tsx";
@@ -71,17 +71,13 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
       <Fact name="Last change">
         <Time at={log.timestamp} />
       </Fact>
-      <Fact name="Keeps">{retentionText(log.retention)}</Fact>
-      {log.contentType && <Fact name="Type">{log.contentType}</Fact>}
-      {log.expiresAt && (
-        <Fact name="Is deleted">
-          <Time at={log.expiresAt} />
+      {settingRows(log).map(([name, text]) => (
+        <Fact key={name} name={name}>
+          {text}
         </Fact>
-      )}
-      {log.ttlS && <Fact name="Is deleted unused after">{exactSpan(log.ttlS * 1_000)}</Fact>}
+      ))}
       {log.fencingToken !== null && <Fact name="Fencing token">{log.fencingToken}</Fact>}
       {log.restored?.whole === false && <Fact name="Restored">not whole yet</Fact>}
-      {log.public && <Fact name="Public">everybody can read it</Fact>}
       {log.closed && <Fact name="State">closed</Fact>}
     </dl>
   );

@@ -87,7 +87,7 @@ export function evaluate(
   if (slot !== null) return { kind: "moved", slot };
   if (newest === null) return { kind: "log-not-found" };
   const incarnation = asSeen(newest);
-  if (query.kind === "page" && query.onlyPublic && !incarnation.state.isPublic)
+  if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)
     return { kind: "log-not-found" };
   if (incarnation.deleted) return { kind: isHeld(incarnation.id, view) ? "log-gone" : "log-not-found" };
   const { id: log } = incarnation;

@@ -107,8 +107,8 @@ export async function openReader(
   const answer = answered(await askPatiently(node, asked), cluster);
   const page = found(answer, name);
   assertWithin(from, page, name);
-  const { ttlSeconds, expiresAt } = page.state;
-  if (ttlSeconds !== null || expiresAt !== null) await renewAt(node, name, cluster);
+  const { ttlS, expiresAt } = page.state;
+  if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
   return positionAt(name, { page, index: answer.index }, credit);
 }
 

@@ -80,8 +80,8 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
 }
 
 /** Whether sweeps must check a log now and then, because it may expire or has a retention. */
-function needsSweeps({ ttlSeconds, expiresAt, retention: { ageMs, bytes, records } }: LogState): boolean {
-  return [ttlSeconds, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
+function needsSweeps({ ttlS, expiresAt, retention: { ageMs, bytes, records } }: LogState): boolean {
+  return [ttlS, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
 
 /** Whether a new row may make records obsolete. Creating a log may too, if its name was used before: that ends an expired incarnation. */

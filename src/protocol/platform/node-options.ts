@@ -1,5 +1,5 @@
+import type { ArchiveRule } from "../../core/log/settings.ts";
 import { shardsMax } from "../../core/log/slot.ts";
-import type { ArchiveRule } from "../../core/log/types.ts";
 import type { Options } from "../../core/raft/types.ts";
 import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";

@@ -80,8 +80,7 @@ export function purge(c: Context<AppEnv>, log: string): void {
 }
 
 /** How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one allows no cache. */
-export const freshS = ({ state }: Page): number =>
-  (state.ttlSeconds ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
+export const freshS = ({ state }: Page): number => ((state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S);
 
 /** Answers a request of `requestOf` with a packed `Page`, or with a problem, which no cache keeps. */
 export async function answerMiss(

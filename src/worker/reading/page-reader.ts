@@ -181,7 +181,7 @@ export class PageReader {
     this.#node = answer.node;
     const [page, index] = [found(answer, this.#log), answer.index];
     // A node of an older version ignores `onlyPublic`.
-    if (onlyPublic && !page.state.isPublic) throw refusalProblem({ reason: "log-not-found" }, this.#log);
+    if (onlyPublic && !page.state.public) throw refusalProblem({ reason: "log-not-found" }, this.#log);
     this.#end =
       page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;
     return { page, index };

@@ -36,7 +36,7 @@ export function pageHeaders(page: Page, index: number): HeaderValues {
     "Timberline-Tail": String(page.tail),
     "Timberline-Complete": String(page.complete),
     "Timberline-Closed": String(isEnd(page)),
-    ...(page.state.ttlSeconds !== null && { "Timberline-TTL": String(page.state.ttlSeconds) }),
+    ...(page.state.ttlS !== null && { "Timberline-TTL": String(page.state.ttlS) }),
   };
 }
 

@@ -111,9 +111,9 @@ export const deleteStream = route({
 });
 
 /** When the stream expires. Throws the problem `invalid-request` if both headers are given. */
-export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlSeconds" | "expiresAt"> {
-  const { "stream-ttl": ttlSeconds = null, "stream-expires-at": expiresAt = null } = headers;
-  if (ttlSeconds === null || expiresAt === null) return { ttlSeconds, expiresAt };
+export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlS" | "expiresAt"> {
+  const { "stream-ttl": ttlS = null, "stream-expires-at": expiresAt = null } = headers;
+  if (ttlS === null || expiresAt === null) return { ttlS, expiresAt };
   throw invalidParameter("header", "stream-ttl", "excludes Stream-Expires-At: give one");
 }
 
@@ -194,7 +194,7 @@ async function explainExisting(ctx: RequestContext, command: CreateCommand, erro
 function differences({ settings, closed, fork }: CreateCommand, state: LogState): readonly string[] {
   const compared = [
     ["its type", state.contentType, settings.contentType],
-    ["Stream-TTL", state.ttlSeconds, settings.ttlSeconds],
+    ["Stream-TTL", state.ttlS, settings.ttlS],
     ["Stream-Expires-At", timeOf(state.expiresAt), timeOf(settings.expiresAt)],
     ["Stream-Closed", state.closed, closed],
     ["Stream-Forked-From", state.fork?.sourceName ?? null, fork?.sourceName ?? null],

@@ -156,7 +156,7 @@ export const headStream = route({
     const { tail, state } = (await describeLog(await context(), params.path, newest, false)).log;
     return c.body(null, 200, {
       ...endHeaders(tail, state.closed),
-      ...(state.ttlSeconds !== null && { "Stream-TTL": String(state.ttlSeconds) }),
+      ...(state.ttlS !== null && { "Stream-TTL": String(state.ttlS) }),
       ...(state.expiresAt !== null && { "Stream-Expires-At": new Date(state.expiresAt).toISOString() }),
       "Content-Type": state.contentType ?? DEFAULT_TYPE,
       "Cache-Control": "no-store",

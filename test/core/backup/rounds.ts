@@ -1,6 +1,6 @@
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
-import { type Moment, theEnd } from "../../../src/core/backup/moment.ts";
 import { type ReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
+import { type RestorePoint, theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { pack } from "../../../src/core/log/packed.ts";
@@ -55,7 +55,7 @@ export async function stepsFrom(
   options: Partial<ReplayOptions> = {},
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
-  const until: Moment = options.until ?? theEnd;
+  const until: RestorePoint = options.until ?? theEnd;
   const contents = await contentsOf(sectionsOf(inPieces(file)), until);
   const all = { from: "file", until, keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];

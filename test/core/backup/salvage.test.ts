@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/moment.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";

@@ -41,7 +41,7 @@ it("a backup is read whole, in pieces of any size", async () => {
 
 it("every cut is noticed", async () => {
   for (let length = 0; length < whole.length; length += 1)
-    expect(await read(whole.subarray(0, length))).toEqual([expect.any(Number), "cut"]);
+    expect(await read(whole.subarray(0, length))).toEqual([expect.any(Number), "truncated"]);
 });
 
 it("every changed byte is noticed, before the section that has it is read", async () => {
@@ -51,7 +51,7 @@ it("every changed byte is noticed, before the section that has it is read", asyn
       const changed = Buffer.from(whole);
       changed[at] = (changed[at] ?? 0) ^ bits;
       const [count, fault] = await read(changed);
-      expect(fault).toMatch(/^(damaged|cut)$/);
+      expect(fault).toMatch(/^(damaged|truncated)$/);
       expect(count).toBe(ends.findIndex((sectionEnd) => at < sectionEnd));
     }
   }
@@ -92,7 +92,7 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
   const high = [headOf("main~8"), endOf(0x8000, 0x1_0000)];
   const faultOf = async (...shards: Uint8Array[][]) => (await read(Buffer.concat(shards.flat())))[1];
   expect(await faultOf(low, middle, high)).toBe(null);
-  expect(await faultOf(low, middle)).toBe("cut");
+  expect(await faultOf(low, middle)).toBe("truncated");
   for (const shards of [
     [middle, high],
     [low, high],
@@ -110,5 +110,5 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
   expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
-  expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "cut"]);
+  expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "truncated"]);
 });

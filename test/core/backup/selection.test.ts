@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type Contents, oneLog, type Selection } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/moment.ts";
 import type { ReplayOptions } from "../../../src/core/backup/replay.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
@@ -24,7 +24,7 @@ const history: readonly (readonly Command[])[] = [
   [forkOf("a", "b", 4), appendTo("b", { count: 2, fill: 3 })],
   [consume("a", 5), { kind: "trim", name: "b", before: 2 }],
   [appendTo("a", { fill: 4, writerSeq: "w" }), { kind: "close", name: "a", producer: null }],
-  [createCommand("c", { settings: { ...plainSettings, ttlSeconds: 1 } })],
+  [createCommand("c", { settings: { ...plainSettings, ttlS: 1 } })],
 ];
 
 function lived(): Storage {
@@ -161,7 +161,7 @@ it("a log that was deleted before it was whole stays deleted", async () => {
 
 it("logs can lose what would delete them", async () => {
   const ttl = async (keepsAll: boolean) =>
-    (await restored({ keepsAll })).view(everything).incarnation("c")?.state.ttlSeconds;
+    (await restored({ keepsAll })).view(everything).incarnation("c")?.state.ttlS;
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
 });
 

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { frame, framesOf } from "../../../src/core/backup/frames.ts";
-import { theEnd } from "../../../src/core/backup/moment.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";

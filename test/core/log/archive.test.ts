@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { isObsolete, nameOf, nextSegment, parseName } from "../../../src/core/log/archive.ts";
+import type { ArchiveRule } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import type { ArchiveRule, Command, Segment } from "../../../src/core/log/types.ts";
+import type { Command, Segment } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { archive, batchBytes, fill, segmentOf } from "../../node/storage/archived.ts";
@@ -78,7 +79,7 @@ describe("a segment becomes a part of its log", () => {
   });
 
   it("but not if the log's time is over", () => {
-    const timed = createCommand("a", { settings: { ...plainSettings, ttlSeconds: 1 } });
+    const timed = createCommand("a", { settings: { ...plainSettings, ttlS: 1 } });
     expect(archive(filled(timed), segmentOf(0, 6), 1_190)).toBe(true);
     expect(archive(filled(timed), segmentOf(0, 6), 1_300)).toBe(false);
   });

@@ -163,7 +163,7 @@ describe("a writer's sequence", () => {
 });
 
 describe("time", () => {
-  const settings = { ...plainSettings, ttlSeconds: 10 };
+  const settings = { ...plainSettings, ttlS: 10 };
   const timed = [createCommand("a", { settings })];
   const renew = (touch: boolean): Command => ({ kind: "renew", name: "a", touch });
   const notFound = { kind: "refused", refusal: { reason: "log-not-found", deleted: true } };

@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
 import { FORK_DEPTH_MAX } from "../../../src/core/log/limits.ts";
+import type { Settings } from "../../../src/core/log/settings.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import type { Command, CreateCommand, Settings } from "../../../src/core/log/types.ts";
+import type { Command, CreateCommand } from "../../../src/core/log/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
@@ -43,7 +44,7 @@ describe("a log that is created", () => {
 
   it.each<[string, Partial<CreateCommand>]>([
     ["media type", { settings: told({ contentType: "text/plain" }) }],
-    ["time to live", { settings: told({ ttlSeconds: 9 }) }],
+    ["time to live", { settings: told({ ttlS: 9 }) }],
     ["end", { settings: told({ expiresAt: 9_000 }) }],
     ["seal", { closed: true }],
   ])("must have the same %s, if it must match", (_, parts) => {
@@ -53,7 +54,7 @@ describe("a log that is created", () => {
   });
 
   it("is a new one if the time of the old one is over, and continues where that ended", () => {
-    const settings = told({ ttlSeconds: 1 });
+    const settings = told({ ttlS: 1 });
     const before = [createCommand("a", { settings }), appendTo("a", { count: 3 })];
     expect(decideAfter(before, createCommand("a"), 2_050)).toMatchObject({ outcome: { fresh: false } });
     expect(decideAfter(before, createCommand("a"), 2_100)).toMatchObject({ entry: { start: 3 } });
@@ -130,14 +131,14 @@ describe("a fork", () => {
   });
 
   it("takes settings that the request leaves out from its source", () => {
-    const settings = told({ contentType: "text/plain", ttlSeconds: 60 });
+    const settings = told({ contentType: "text/plain", ttlS: 60 });
     const typed = [createCommand("a", { settings })];
     expect(decideAfter(typed, forkOf("a", "f"))).toMatchObject({
-      entry: { state: { contentType: "text/plain", ttlSeconds: 60 } },
+      entry: { state: { contentType: "text/plain", ttlS: 60 } },
     });
     const timed = { ...forkOf("a", "f"), settings: told({ expiresAt: 9_000 }) };
     expect(decideAfter(typed, timed)).toMatchObject({
-      entry: { state: { contentType: "text/plain", ttlSeconds: null, expiresAt: 9_000 } },
+      entry: { state: { contentType: "text/plain", ttlS: null, expiresAt: 9_000 } },
     });
   });
 
@@ -169,7 +170,7 @@ describe("a fork", () => {
   });
 
   it("of a source that exists is created, whenever its own name was last written", () => {
-    const settings = told({ ttlSeconds: 60 });
+    const settings = told({ ttlS: 60 });
     const storage = begun(memoryStorage());
     run(storage, [createCommand("f"), remove("f")], { now: 100_000_000 });
     run(storage, [createCommand("a", { settings })], { now: 1_000 });

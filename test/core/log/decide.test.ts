@@ -217,7 +217,11 @@ describe("a command that began before the last change, and comes after it,", () 
   });
 
   const publish = (isPublic: boolean): Command =>
-    createCommand("a", { settings: { ...plainSettings, isPublic }, existing: "set", sets: ["isPublic"] });
+    createCommand("a", {
+      settings: { ...plainSettings, public: isPublic },
+      existing: "set",
+      sets: ["public"],
+    });
 
   it.each<[string, Command, Command]>([
     ["that the log is private", publish(false), publish(true)],

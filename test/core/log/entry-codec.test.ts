@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decodeLogEntry, encodeLogEntry, isMetadata } from "../../../src/core/log/entry-codec.ts";
 import { CodecError, pack } from "../../../src/core/log/packed.ts";
+import { mapSettings, type Setting, type Settings } from "../../../src/core/log/settings.ts";
 import { type LogEntry, type LogState, toSeq } from "../../../src/core/log/types.ts";
 import { newestFormat } from "../../../src/core/raft/format.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -17,6 +18,19 @@ const bound = fc.option(natural);
 const base = { start: seq, bytes: natural, timestamp: natural };
 const batch = { count: natural, records: fc.uint8Array() };
 
+const values: Record<Setting["type"], fc.Arbitrary<unknown>> = {
+  boolean: fc.boolean(),
+  count: natural,
+  seconds: natural,
+  time: natural,
+  mediaType: text,
+  retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
+  archive: fc.record({ afterBytes: bound, afterAgeMs: bound }),
+};
+const settings = mapSettings<{ [Key in keyof Settings]: fc.Arbitrary<Settings[Key]> }>((setting) =>
+  fc.option(values[setting.type], { nil: setting.default }),
+);
+
 const withoutSlot: fc.Arbitrary<LogState> = fc.record({
   start: seq,
   createdAt: natural,
@@ -27,12 +41,8 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
   closedBy: producer,
   fencingToken: fc.option(text),
   writerSeq: fc.option(text),
-  contentType: fc.option(text),
-  retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
-  ttlSeconds: bound,
-  expiresAt: bound,
+  ...settings,
   archived: seq,
-  archive: fc.record({ afterBytes: bound, afterAgeMs: bound }),
   fork: fc.option(
     fc.record({
       source: index,
@@ -49,11 +59,10 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
 
 const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });
 
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fc.boolean(), fenced, fc.boolean()).map(
-  ([rest, slot, isPublic, fencedAt, isAutoCreated]): LogState => ({
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean()).map(
+  ([rest, slot, fencedAt, isAutoCreated]): LogState => ({
     ...rest,
     ...(slot !== null && { slot }),
-    ...(isPublic && { isPublic }),
     ...(fencedAt && { fencedAt }),
     ...(isAutoCreated && { isAutoCreated }),
   }),

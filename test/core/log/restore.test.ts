@@ -27,9 +27,9 @@ const batch = (start: number, timestamp: number, producer: ProducerTuple | null 
   return { kind: "batch", start: toSeq(start), count: 2, records, timestamp, producer };
 };
 const { closed, closedBy, fencingToken, writerSeq, ...settings } = plainState(toSeq(0), 0);
-const { retention, archive, ttlSeconds, expiresAt } = settings;
+const { retention, archive, ttlS, expiresAt } = settings;
 const finish = (earliest: number, parts: Partial<FinishStep> = {}): FinishStep => {
-  const rest = { closed, closedBy, fencingToken, writerSeq, retention, archive, ttlSeconds, expiresAt };
+  const rest = { closed, closedBy, fencingToken, writerSeq, retention, archive, ttlS, expiresAt };
   const state = { earliest: toSeq(earliest), ...rest };
   return { kind: "finish", tail: toSeq(7), state, timestamp: 30, producer: null, deleted: false, ...parts };
 };
@@ -200,7 +200,7 @@ describe("a log that is restored", () => {
 
   it("lives as long as a new one", () => {
     const { state } = finish(5);
-    const short = [...begun, step(finish(5, { state: { ...state, ttlSeconds: 60 } }))];
+    const short = [...begun, step(finish(5, { state: { ...state, ttlS: 60 } }))];
     expect(decideAfter(short, appendTo("a"), 50_000)).toMatchObject({ kind: "propose" });
     expect(decideAfter(short, appendTo("a"), 90_000)).toEqual(
       refused({ reason: "log-not-found", deleted: true }),

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import { seek, sweep } from "../../../src/core/log/sweep.ts";
-import type { Command, LogEntry, Settings } from "../../../src/core/log/types.ts";
+import type { Command, LogEntry } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
@@ -50,13 +51,13 @@ describe("a sweep", () => {
   });
 
   it("does not count as a use of the log: its time to live continues", () => {
-    const timed = told({ ttlSeconds: 10, retention: { ...keepAll, ageMs: 50 } });
+    const timed = told({ ttlS: 10, retention: { ...keepAll, ageMs: 50 } });
     expect(swept(timed, times, 9_000)).toMatchObject({ kind: "alter", trims: true, timestamp: 40 });
   });
 
   it("deletes a log whose time is over", () => {
-    expect(swept(told({ ttlSeconds: 1 }), times, 1_139)).toBeNull();
-    expect(swept(told({ ttlSeconds: 1 }), times, 1_140)).toMatchObject({ kind: "delete", start: 8 });
+    expect(swept(told({ ttlS: 1 }), times, 1_139)).toBeNull();
+    expect(swept(told({ ttlS: 1 }), times, 1_140)).toMatchObject({ kind: "delete", start: 8 });
     expect(swept(told({ expiresAt: 500 }), times, 500)).toMatchObject({ kind: "delete" });
   });
 

@@ -268,7 +268,7 @@ describe("a live reader", () => {
   });
 
   test("of a log whose time is over finds none", async () => {
-    const settings = { ...plainSettings, ttlSeconds: 10 };
+    const settings = { ...plainSettings, ttlS: 10 };
     scene.run(createCommand("t", { settings }));
     await say(follow(1, { log: "t" }));
     scene.pass(60_000);

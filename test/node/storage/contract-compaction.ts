@@ -110,7 +110,7 @@ export function compactionContract(withStorage: WithStorage): void {
     }),
   );
 
-  const ending = { ...plainSettings, ttlSeconds: 1 };
+  const ending = { ...plainSettings, ttlS: 1 };
   const timed = (command: CreateCommand): CreateCommand => ({ ...command, settings: ending });
 
   it.each([100, 4, 3])(

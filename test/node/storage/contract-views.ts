@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
+import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
-import { type MetadataCommand, type Settings, toSeq } from "../../../src/core/log/types.ts";
+import { type MetadataCommand, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { appendTo, begun, everything, forkOf, persist, run, type WithStorage } from "./fixture.ts";
 
@@ -130,11 +131,7 @@ export function viewsContract(withStorage: WithStorage): void {
       const timed = (name: string, part: Partial<Settings>) =>
         createCommand(name, { settings: { ...plainSettings, ...part } });
       const retention = { ageMs: null, bytes: null, records: 5 };
-      run(begun(storage), [
-        createCommand("plain"),
-        timed("ttl", { ttlSeconds: 9 }),
-        timed("kept", { retention }),
-      ]);
+      run(begun(storage), [createCommand("plain"), timed("ttl", { ttlS: 9 }), timed("kept", { retention })]);
       run(storage, [timed("gone", { expiresAt: 9_000 }), { kind: "delete", name: "gone" }]);
       run(storage, [{ kind: "close", name: "ttl", producer: null }]);
       const swept = (after: number, limit: number, upTo: number = everything) =>

@@ -72,7 +72,7 @@ const anyChange: fc.Arbitrary<Command> = fc.oneof(
     weight: 1,
     arbitrary: name.map((name) =>
       createCommand(name, {
-        settings: { ...plainSettings, ttlSeconds: 10 },
+        settings: { ...plainSettings, ttlS: 10 },
         batch: { count: 2, records: appendTo(name, { count: 2 }).records },
       }),
     ),

@@ -1,5 +1,5 @@
-import { archiveByDefault, createCommand } from "../../../src/core/log/state.ts";
-import type { Settings } from "../../../src/core/log/types.ts";
+import type { Settings } from "../../../src/core/log/settings.ts";
+import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { LogHistory } from "./history.ts";
 import { logName } from "./log-names.ts";
 import { LogUser } from "./log-user.ts";
@@ -34,9 +34,8 @@ export class Expirer extends LogUser {
     const maybe = (value: number): number | null => (random.chance(0.4) ? value : null);
     const lifetimeMs = electionTimeoutMs * random.between(2, 30);
     return {
-      contentType: null,
-      ttlSeconds: maybe(1),
-      archive: archiveByDefault,
+      ...plainSettings,
+      ttlS: maybe(1),
       expiresAt: maybe(random.pick(machines).now() + lifetimeMs),
       retention: {
         ageMs: maybe(electionTimeoutMs * random.between(1, 20)),

@@ -106,8 +106,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a read that left no entry does not prolong a log's time",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/core/log/state.ts",
-    original: "now - timestamp >= ttlSeconds * 1_000 * (1 + renewalShare);",
-    fault: "now - timestamp >= ttlSeconds * 1_000;",
+    original: "now - timestamp >= ttlS * 1_000 * (1 + renewalShare);",
+    fault: "now - timestamp >= ttlS * 1_000;",
   },
   {
     name: "a log's time is over a little early",

@@ -105,7 +105,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a plain log away from its name does not store its slot",
     file: "src/core/log/decide.ts",
-    original: "slotToStore(command.name, home)",
+    original: "slotToStore(command.name, scope)",
     fault: "{}",
     seed: 40,
   },
@@ -126,7 +126,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: a log of another shard can be forked",
     file: "src/core/log/decide.ts",
-    original: "source === null || !holds(home.slots, source)",
+    original: "source === null || !holds(scope.slots, source)",
     fault: "source === null",
     seed: 64,
   },

@@ -225,7 +225,7 @@ class Churner extends Client {
     const sourceName = random.chance(0.3) ? `log-steady-${random.below(steadyLogs)}` : this.#name();
     const fork = random.chance(0.5) ? { sourceName, anchor: null, subOffset: 0, at: null } : null;
     const retention = random.chance(0.3) ? { ...keepAll, ageMs: timeoutMs * random.between(1, 10) } : keepAll;
-    const settings = { ...plainSettings, retention, ttlSeconds: random.chance(0.2) ? 1 : null };
+    const settings = { ...plainSettings, retention, ttlS: random.chance(0.2) ? 1 : null };
     return createCommand(name, { settings, fork, batch: random.chance(0.5) ? this.draw() : null });
   }
 

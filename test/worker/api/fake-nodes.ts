@@ -1,6 +1,6 @@
 import { decide } from "../../../src/core/log/decide.ts";
 import { isRefused, type Outcome } from "../../../src/core/log/outcome.ts";
-import { firstSlotsOf, type Home } from "../../../src/core/log/slot.ts";
+import { firstSlotsOf, type Scope } from "../../../src/core/log/slot.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import type { Members } from "../../../src/core/raft/configuration.ts";
 import {
@@ -293,10 +293,10 @@ export class FakeNodes implements Nodes {
     return { kind: "result", result: evaluate(query, storage, index, undefined, slots), index };
   }
 
-  #carryOut(shard: string, command: Command, home: Home): Outcome {
+  #carryOut(shard: string, command: Command, scope: Scope): Outcome {
     const storage = this.#log(shard);
     const last = lastIndexOf(storage);
-    const decision = decide(command, storage.view(last), this.clock, this.clock, home);
+    const decision = decide(command, storage.view(last), this.clock, this.clock, scope);
     if (decision.kind !== "propose") return decision.outcome;
     const index = toIndex(last + 1);
     storage.write(persist({ append: [entryOf(index, decision.entry)] }));

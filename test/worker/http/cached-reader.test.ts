@@ -539,7 +539,7 @@ test("only a token that may read a log can make it public, and only if the opera
   expect((await put("a", { public: true }, headers)).status).toBe(403);
   const { contentType: _, ...settings } = plainSettings;
   const open = { earliest: 0, closed: false, closedBy: null, fencingToken: null, writerSeq: null };
-  const state = { ...settings, ...open, isPublic: true };
+  const state = { ...settings, ...open, public: true };
   const step = { kind: "finish", tail: 0, state, timestamp: 0, producer: null, deleted: false };
   const body = new Uint8Array(pack([{ kind: "restore", name: "a", from: "file", step }]));
   expect((await api.send("POST", "/v1/cluster/restore", { headers, body })).status).toBe(403);

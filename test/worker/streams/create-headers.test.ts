@@ -10,11 +10,11 @@ const isRefused = (headers: Record<string, string>): boolean => !createHeaders.s
 
 describe("the expiry of a stream", () => {
   test("is absent by default", () => {
-    expect(expiry({})).toEqual({ ttlSeconds: null, expiresAt: null });
+    expect(expiry({})).toEqual({ ttlS: null, expiresAt: null });
   });
 
   test.each(["0", "1", "3600", "3155760000"])("can be a number of idle seconds: %s", (ttl) => {
-    expect(expiry({ "stream-ttl": ttl })).toEqual({ ttlSeconds: Number(ttl), expiresAt: null });
+    expect(expiry({ "stream-ttl": ttl })).toEqual({ ttlS: Number(ttl), expiresAt: null });
   });
 
   test.each([
@@ -44,7 +44,7 @@ describe("the expiry of a stream", () => {
     // No later time can be formatted.
     ["9999-12-31T23:59:59-23:59", Date.UTC(9999, 11, 31, 23, 59, 59, 999)],
   ])("can be a time: %s", (text, at) => {
-    expect(expiry({ "stream-expires-at": text })).toEqual({ ttlSeconds: null, expiresAt: at });
+    expect(expiry({ "stream-expires-at": text })).toEqual({ ttlS: null, expiresAt: at });
   });
 
   test.each([

@@ -10,7 +10,6 @@ import {
   RESTORED_SEQ_MAX,
 } from "../../../core/log/limits.ts";
 import { encodeRecords, recordBytes } from "../../../core/log/records.ts";
-import { archiveByDefault, keepAll } from "../../../core/log/state.ts";
 import {
   type BatchStep,
   type RestoreCommand,
@@ -63,10 +62,7 @@ interface ImportTarget {
 }
 
 /** The state that an imported log gets in the last step. */
-const plain = {
-  ...{ closed: false, closedBy: null, fencingToken: null, writerSeq: null },
-  ...{ retention: keepAll, archive: archiveByDefault, ttlSeconds: null, expiresAt: null },
-};
+const plain = { closed: false, closedBy: null, fencingToken: null, writerSeq: null };
 
 /** The steps that make a log of a file's records. Throws `Failure` for a line that is not a record. */
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {

@@ -4,8 +4,8 @@ import type { Timberline } from "../../../client/timberline.ts";
 import { count } from "../../../client/wording/text.ts";
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import type { FoundLog } from "../../../core/backup/found-logs.ts";
-import { type Moment, theEnd } from "../../../core/backup/moment.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
+import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { matchesGlob } from "../../../protocol/subscriptions/glob.ts";
@@ -26,7 +26,7 @@ interface RestoreOptions {
   readonly verify?: true;
   readonly log?: string;
   readonly as?: string;
-  readonly until?: Moment;
+  readonly until?: RestorePoint;
   readonly keepAll?: true;
   readonly subscriptions?: true;
 }
@@ -75,7 +75,7 @@ function survivingNames({ targets }: Selection, keepsAll: boolean): readonly str
 }
 
 /** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
-function nameOf({ cluster, shards }: Contents, { index, time: last }: Moment): string {
+function nameOf({ cluster, shards }: Contents, { index, time: last }: RestorePoint): string {
   const moment = [index, last].filter(Number.isFinite).join("");
   const entries = shards.reduce((sum, { end }) => sum + end.index, 0);
   return `${cluster}@${entries}/${shards.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
@@ -104,7 +104,7 @@ const restoredText = (name: string, { incomplete, lost }: Summary): string =>
   incomplete.length === 0 && !lost ? `${name} has it all.` : `${name} has all that the backup has.`;
 
 /** The moment as of which a backup is restored. */
-const momentText = ({ index, time: last }: Moment, { shards }: Contents): string =>
+const momentText = ({ index, time: last }: RestorePoint, { shards }: Contents): string =>
   Number.isFinite(index) ? `index ${index}` : timeOf(shards, last);
 
 const headline = ({ cluster, logs, records }: Summary, moment: string): string =>

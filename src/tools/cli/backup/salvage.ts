@@ -1,5 +1,5 @@
 import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
-import { theEnd } from "../../../core/backup/moment.ts";
+import { theEnd } from "../../../core/backup/restore-point.ts";
 import type { Loss, WholeShard } from "../../../core/backup/sections.ts";
 import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/reading.ts";
-import { type Moment, theEnd } from "../../../core/backup/moment.ts";
+import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { argument, command, instant, log, name, option } from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure } from "../failure.ts";
@@ -46,7 +46,7 @@ export const restore = command({
   run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restore(files, options),
 });
 
-function moment(text: string): Moment {
+function moment(text: string): RestorePoint {
   const [, index] = /^index:(\d+)$/.exec(text) ?? [];
   if (index !== undefined) return { ...theEnd, index: Number(index) };
   if (!text.startsWith("index:")) return { ...theEnd, time: instant(text) };

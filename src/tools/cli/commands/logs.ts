@@ -1,13 +1,37 @@
-import type { LogCreated, LogDescription, LogSettings, Retention } from "../../../client/log-description.ts";
-import { archiveText, retentionText, signedPermissions } from "../../../client/wording/settings.ts";
-import { distance, exactSpan, size, time } from "../../../client/wording/text.ts";
-import { argument, command, commandSet, duration, instant, log, option, whole, yes } from "../command.ts";
+import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
+import { retentionText, settingRows, signedPermissions } from "../../../client/wording/settings.ts";
+import { distance, size, time } from "../../../client/wording/text.ts";
+import type { Retention } from "../../../core/log/settings.ts";
+import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../core/log/settings.ts";
+import {
+  argument,
+  command,
+  commandSet,
+  duration,
+  type Input,
+  instant,
+  log,
+  option,
+  whole,
+  yes,
+} from "../command.ts";
 import { connect } from "../connect.ts";
 import { exitCodes, Failure, misuse } from "../failure.ts";
 import { answer, confirm, pairs, say } from "../output.ts";
 
-const seconds = (text: string): number => Math.ceil(duration(text) / 1_000);
-const lowerCase = (text: string): string => text.toLowerCase();
+const readers: Record<Setting["type"], ((text: string) => unknown) | undefined> = {
+  count: whole(1),
+  seconds: (text) => Math.ceil(duration(text) / 1_000),
+  time: instant,
+  mediaType: (text) => text.toLowerCase(),
+  boolean: undefined,
+  retention: undefined,
+  archive: undefined,
+};
+
+const settingFlags = mapSettings<{ [Key in keyof LogSettings]-?: Input<LogSettings[Key]> }>(
+  ({ flag, type }) => flag && option(...flag, readers[type]),
+);
 
 export const logs = commandSet("List, create, change and delete logs.", {
   ls: command({
@@ -49,34 +73,34 @@ export const logs = commandSet("List, create, change and delete logs.", {
       keepAll: option("--keep-all", "remove these limits"),
       afterAgeMs: option("--archive-after <TIME>", "archive older records, for example 7d", duration),
       afterBytes: option("--archive-bytes <N>", "archive the records before the newest N bytes", whole(1)),
-      isPublic: option("--public", "let everybody read its records, without a token"),
-      isPrivate: option("--private", "take that back"),
-      ttlS: option("--ttl <TIME>", "delete the log when it was not used for this long, such as 1h", seconds),
-      expiresAt: option("--expires <WHEN>", "delete the log then, for example 2030-12-31T08:00Z", instant),
-      contentType: option("--content-type <TYPE>", "the media type of all records", lowerCase),
+      ...settingFlags,
+      isPrivate: option("--private", "take back --public"),
     },
     async run({ name, yes, keepAll, ageMs = null, records = null, bytes = null, ...others }) {
-      // A log gets the fixed settings only when it is created.
-      const { afterAgeMs = null, afterBytes = null, isPublic, isPrivate, ...fixed } = others;
+      const { afterAgeMs = null, afterBytes = null, isPrivate, ...given } = others;
+      const fixed = mapSettings<LogSettings>(({ isChangeable }, key) =>
+        isChangeable ? undefined : given[key],
+      );
       const retention = { ageMs, records, bytes };
       const archive = { afterAgeMs, afterBytes };
       if (keepAll && hasBound(retention)) throw misuse("--keep-all can't be used with a limit.");
-      if (isPublic && isPrivate) throw misuse("--public can't be used with --private.");
-      const rules = {
-        ...(isPublic || isPrivate ? { public: !isPrivate } : {}),
+      if (given.public && isPrivate) throw misuse("--public can't be used with --private.");
+      const all = {
+        ...given,
+        ...(isPrivate && { public: false }),
         ...(keepAll || hasBound(retention) ? { retention } : {}),
         ...(hasBound(archive) ? { archive } : {}),
       };
       const log = connect().timberline.log(name);
-      // The rules are set in a second request, because they may drop records if the log exists.
+      // The changeable settings are set in a second request, because they may drop records if the log exists.
       const found = await log.create(fixed);
       if (!found.created) assertHas(found, fixed);
       const kept = retentionText(found.retention);
       const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
       if (mayDrop(found, retention)) await confirm(warning, yes);
-      if (isPublic && !found.public && !found.created)
+      if (given.public && !found.public && !found.created)
         await confirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
-      const now = Object.keys(rules).length === 0 ? found : await log.create({ ...fixed, ...rules });
+      const now = Object.keys(all).every((key) => key in fixed) ? found : await log.create(all);
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
       const what = found.created ? "Created." : `It existed already.${before}`;
       await answer({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
@@ -171,10 +195,10 @@ const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): st
 const hasBound = (rule: object): boolean => Object.values(rule).some((bound) => bound !== null);
 
 function assertHas(log: LogCreated, fixed: LogSettings): void {
-  const names = ["ttlS", "expiresAt", "contentType"] as const;
-  if (names.every((name) => fixed[name] === undefined || fixed[name] === log[name])) return;
+  if (fixedKeys.every((key) => fixed[key] === undefined || fixed[key] === log[key])) return;
+  const flags = fixedKeys.flatMap((key) => settingsTable[key].flag?.[0].split(" ", 1) ?? []);
   throw new Failure(
-    `Nothing was done: ${log.name} exists with other settings, and --ttl, --expires and --content-type can't be changed.`,
+    `Nothing was done: ${log.name} exists with other settings, and ${new Intl.ListFormat("en-GB").format(flags)} can't be changed.`,
     exitCodes.refused,
   );
 }
@@ -200,14 +224,9 @@ function logText(log: LogDescription): string {
       log.restored?.whole === false &&
       "not whole yet: it takes no records. Run the same restore or import again, or delete it",
     closed: log.closed ? "yes: no more records will come" : null,
-    public: log.public ? "yes: everybody can read its records" : null,
-    keeps: retentionText(log.retention),
-    archives: archiveText(log.archive),
+    ...Object.fromEntries(settingRows(log).map(([label, text]) => [label.toLowerCase(), text])),
     archived: log.archived > (log.fork?.until ?? log.earliest) ? `records before ${log.archived}` : null,
-    type: log.contentType,
     "fencing token": log.fencingToken,
     "fork of": log.fork && `${log.fork.source}, up to ${log.fork.until}`,
-    expires: log.expiresAt && time(log.expiresAt),
-    "time to live": log.ttlS && `${exactSpan(log.ttlS * 1_000)} after its last use`,
   });
 }

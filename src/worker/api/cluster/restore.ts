@@ -11,6 +11,7 @@ import {
 } from "../../../core/log/limits.ts";
 import { CodecError, unpack } from "../../../core/log/packed.ts";
 import { BatchReader } from "../../../core/log/records.ts";
+import { mapSettings } from "../../../core/log/settings.ts";
 import { type RestoreCommand, toSeq } from "../../../core/log/types.ts";
 import { assertAllowed } from "../../../protocol/auth/grant.ts";
 import { decodeText, isUtf8, parseJson } from "../../../protocol/http/json-text.ts";
@@ -21,6 +22,7 @@ import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { binary, json, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
+import { settingInputs } from "../logs/schemas.ts";
 import { takeSteps } from "./restore-steps.ts";
 
 const partlyDone = z
@@ -57,7 +59,7 @@ export const restoreLogs = route({
   async handle({ c, grant, context }) {
     const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
     for (const { name, step } of commands)
-      if (step.kind === "finish" && step.state.isPublic) assertAllowed(grant, "read", name);
+      if (step.kind === "finish" && step.state.public) assertAllowed(grant, "read", name);
     const done = await takeSteps(await context(), commands);
     return done === commands.length ? c.body(null, 204) : c.json({ done });
   },
@@ -76,6 +78,12 @@ const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
 const producer = z.strictObject({ id: producerId, epoch: natural, seq: natural }).nullable();
 
 const archive = z.strictObject({ afterBytes: bound, afterAgeMs: bound });
+const retention = z.strictObject({ ageMs: bound, bytes: bound, records: bound });
+
+const settings = mapSettings<object>(({ type, default: unset }) => {
+  const schema = { ...settingInputs, retention, archive, seconds: natural.max(TTL_SECONDS_MAX) }[type];
+  return (unset === null ? schema.nullable() : schema).exactOptional();
+});
 
 const begin = z.strictObject({
   kind: z.literal("begin"),
@@ -127,11 +135,7 @@ const finish = z.strictObject({
     closedBy: producer,
     fencingToken: fencingToken.nullable(),
     writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
-    retention: z.strictObject({ ageMs: bound, bytes: bound, records: bound }),
-    archive,
-    ttlSeconds: natural.max(TTL_SECONDS_MAX).nullable(),
-    expiresAt: time.nullable(),
-    isPublic: z.boolean().exactOptional(),
+    ...settings,
   }),
   timestamp: time,
   producer,

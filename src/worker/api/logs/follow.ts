@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { concat } from "../../../core/log/bytes.ts";
-import type { Settings } from "../../../core/log/types.ts";
+import type { Settings } from "../../../core/log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { nullIfProblem, Problem } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
@@ -157,14 +157,14 @@ async function firstPage(
  * more. It also ends when it has used up its renewals of the log's time to live. Its reader then connects again.
  */
 function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
-  if (expiresAt === null && state.ttlSeconds === null) return null;
+  if (expiresAt === null && state.ttlS === null) return null;
   const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - ctx.api.world.now();
   return Math.min(tokenMs, lastsWithin(state, longestBeatMs));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
 function renewals({ c, ctx, log, query }: Followed, state: Settings): readonly Beat[] {
-  if (state.ttlSeconds === null) return [];
+  if (state.ttlS === null) return [];
   const renewed = async (): Promise<void> =>
     renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.

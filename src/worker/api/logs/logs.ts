@@ -1,7 +1,9 @@
 import type { Context } from "hono";
+import { camelCased } from "../../../client/errors.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
 import type { Created } from "../../../core/log/outcome.ts";
-import { createCommand } from "../../../core/log/state.ts";
+import { type Settings, settingKeys, settingsTable } from "../../../core/log/settings.ts";
+import { createCommand, plainSettings } from "../../../core/log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../../core/log/types.ts";
 import { assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
 import {
@@ -33,15 +35,7 @@ import type { AppEnv } from "../../http/app-env.ts";
 import { cursorOf, listQuery } from "../../http/request-parts.ts";
 import { purge } from "../../reading/page-cache.ts";
 import { header } from "../../reading/page-header-docs.ts";
-import {
-  createdOutput,
-  type LogInput,
-  logExample,
-  logInput,
-  logOf,
-  logOutput,
-  settingsOf,
-} from "./schemas.ts";
+import { createdOutput, type LogInput, logExample, logInput, logOf, logOutput } from "./schemas.ts";
 
 /** `PUT …/logs/{log}`. */
 export const createLog = route({
@@ -69,7 +63,7 @@ export const createLog = route({
   async handle({ c, api, params: { log: name }, body = {}, grant, context }) {
     if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
     if (body.public === true) assertMayPublish(c, grant, name);
-    if (body.expires_at !== undefined && body.expires_at <= api.world.now())
+    if (typeof body.expires_at === "number" && body.expires_at <= api.world.now())
       throw invalidBody([{ path: ["expires_at"], message: "must be in the future, in ms since the epoch" }]);
     const outcome = await create(await context(), name, body);
     return c.json({ ...logOf({ name, ...outcome }), created: outcome.fresh }, outcome.fresh ? 201 : 200);
@@ -83,14 +77,16 @@ function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void 
     throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
 }
 
-async function create(ctx: RequestContext, name: string, input: LogInput): Promise<Created> {
-  const { source, until = null } = input.fork ?? {};
+async function create(
+  ctx: RequestContext,
+  name: string,
+  { fork: asked, ...input }: LogInput,
+): Promise<Created> {
+  const { source, until = null } = asked ?? {};
   const fork = source === undefined ? null : { sourceName: source, anchor: until, subOffset: 0, at: null };
-  const given = { ...input, isPublic: input.public };
-  const sets = (["retention", "archive", "isPublic"] as const).filter(
-    (setting) => given[setting] !== undefined,
-  );
-  const wanted = { settings: settingsOf(input), fork, sets };
+  const given = camelCased<Partial<Settings>>(input);
+  const sets = settingKeys.filter((key) => key in given && settingsTable[key].isChangeable);
+  const wanted = { settings: { ...plainSettings, ...given }, fork, sets };
   if (fork !== null) {
     // If a different log has this name, the request is refused before any of that log's settings change.
     const outcome = await execute(ctx, createCommand(name, { ...wanted, existing: "match" }));

@@ -1,6 +1,9 @@
+import { snakeCase, snakeCased } from "../../../client/errors.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../../core/log/limits.ts";
-import { archiveByDefault, keepAll, plainSettings } from "../../../core/log/state.ts";
-import type { Settings } from "../../../core/log/types.ts";
+import type { Settings } from "../../../core/log/settings.ts";
+import { mapSettings, type Setting, settingKeys, settingsTable } from "../../../core/log/settings.ts";
+import { keepAll, plainState } from "../../../core/log/state.ts";
+import { toSeq } from "../../../core/log/types.ts";
 import { MEDIA_TYPE_LENGTH_MAX, mediaTypePattern } from "../../../protocol/http/media-type.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -15,27 +18,64 @@ const retention = z
     bytes: bound.describe("The stored bytes that are kept, at least."),
     records: bound.describe("The number of records that are kept."),
   })
-  .openapi("Retention", {
-    description: "Which records a log keeps. Older ones are trimmed within seconds. Null: no such bound.",
-  });
+  .openapi("Retention", { description: settingsTable.retention.help });
 
 const archive = z
   .strictObject({
     after_bytes: bound.describe("The newest records stay, up to this number of stored bytes."),
     after_age_ms: bound.describe("Older records move, ms."),
   })
-  .openapi("ArchiveRule", {
-    description:
-      "Which records move to the archive, if the cluster has one. They are read as before. If both are null, the variable `ARCHIVE_AFTER_BYTES` decides.",
-  });
+  .openapi("ArchiveRule", { description: settingsTable.archive.help });
 
-export const logExample = {
-  ...{ name: "orders", tail: 2, earliest: 0, bytes: 36, closed: false, fencing_token: null },
-  retention: { age_ms: 604_800_000, bytes: null, records: null },
-  ...{ archive: { after_bytes: null, after_age_ms: null }, archived: 0 },
-  ...{ content_type: null, ttl_s: null, expires_at: null, public: false, fork: null },
-  ...{ created_at: 1_767_225_600_000, timestamp: 1_767_225_600_000 },
+/** RFC 9110 §8.3.1, without parameters. */
+const mediaType = z
+  .string()
+  .max(MEDIA_TYPE_LENGTH_MAX)
+  .regex(mediaTypePattern, "must be a media type without parameters")
+  .transform((type) => type.toLowerCase())
+  .openapi({ type: "string", example: "application/json" });
+
+/** What a request can give for each type of setting. */
+export const settingInputs: Record<Setting["type"], z.ZodType> = {
+  boolean: z.boolean(),
+  count: z.int().min(1),
+  seconds: z.int().min(1).max(TTL_SECONDS_MAX),
+  time: natural.max(EXPIRES_AT_MAX),
+  mediaType,
+  retention,
+  archive,
 };
+
+type SnakeCase<Name> = Name extends `${infer First}${infer Rest}`
+  ? `${First extends Lowercase<First> ? First : `_${Lowercase<First>}`}${SnakeCase<Rest>}`
+  : Name;
+type Wire<T> = T extends object ? { [Key in keyof T as SnakeCase<Key>]: Wire<T[Key]> } : T;
+type Shape = { [Key in keyof Settings as SnakeCase<Key>]: z.ZodType<Wire<Settings[Key]>> };
+
+const shapeOf = (schemaOf: (setting: Setting) => z.ZodType) =>
+  Object.fromEntries(settingKeys.map((key) => [snakeCase(key), schemaOf(settingsTable[key])])) as Shape;
+
+const settingsInput = shapeOf(({ type, help, isChangeable }) =>
+  settingInputs[type]
+    .optional()
+    .openapi({ description: isChangeable ? `${help} Also set if the log exists already.` : help }),
+);
+
+const settingsOutput = shapeOf(({ type, help, default: unset }) => {
+  // A stream can have a time to live of 0.
+  const schema = { ...settingInputs, seconds: z.int(), time: z.int(), mediaType: z.string() }[type];
+  return unset === null
+    ? schema.nullable().describe(`${help} Null: not set.`)
+    : schema.openapi({ description: help });
+});
+
+export const logExample: object = logOf({
+  name: "orders",
+  tail: toSeq(2),
+  bytes: 36,
+  timestamp: 1_767_225_600_000,
+  state: { ...plainState(toSeq(0), 1_767_225_600_000), retention: { ...keepAll, ageMs: 604_800_000 } },
+});
 
 /** The JSON of a log. It is the same alone, in a list, and after its creation. */
 export const logOutput = z
@@ -48,18 +88,10 @@ export const logOutput = z
     ),
     closed: z.boolean().describe("Whether the log is closed. It never takes records again."),
     fencing_token: z.string().nullable().describe("An append with another token is refused."),
-    retention,
-    archive,
+    ...settingsOutput,
     archived: natural.describe(
       "Its own records before this one are in the archive, unless they were trimmed.",
     ),
-    content_type: z.string().nullable().describe("The media type of all records; null: any."),
-    ttl_s: z
-      .int()
-      .nullable()
-      .describe("The log is deleted when it was not used for this long, s; null: never."),
-    expires_at: z.int().nullable().describe("The log is deleted then, ms since the epoch; null: never."),
-    public: z.boolean().describe("Whether its records can be read without a token."),
     fork: z
       .object({
         source: z.string().describe("The log that it was forked from."),
@@ -85,52 +117,27 @@ export const createdOutput = z
 
 export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
   const { name, tail, bytes, timestamp, state } = log;
-  const { earliest, closed, retention, archive, archived, fork, restored } = state;
+  const { earliest, closed, archived, fork, restored } = state;
   return {
-    ...{ name, tail, earliest, bytes, closed, fencing_token: state.fencingToken },
-    retention: { age_ms: retention.ageMs, bytes: retention.bytes, records: retention.records },
-    archive: { after_bytes: archive.afterBytes, after_age_ms: archive.afterAgeMs },
-    ...{ archived, content_type: state.contentType, ttl_s: state.ttlSeconds, expires_at: state.expiresAt },
-    public: state.isPublic ?? false,
+    name,
+    tail,
+    earliest,
+    bytes,
+    closed,
+    fencing_token: state.fencingToken,
+    ...snakeCased<Wire<Settings>>(mapSettings((_, key) => state[key])),
+    archived,
     fork: fork && { source: fork.sourceName, until: state.start },
-    ...{ created_at: state.createdAt, timestamp },
+    created_at: state.createdAt,
+    timestamp,
     ...(restored && { restored: { from: restored.from, whole: restored.denseFrom === null } }),
   };
 }
 
-/** RFC 9110 §8.3.1, without parameters. */
-const mediaType = z
-  .string()
-  .max(MEDIA_TYPE_LENGTH_MAX)
-  .regex(mediaTypePattern, "must be a media type without parameters")
-  .transform((type) => type.toLowerCase())
-  .openapi({ type: "string", example: "application/json" });
-
 /** The body that creates a log or a fork, or changes a log's settings. */
 export const logInput = z
   .strictObject({
-    retention: retention.optional().openapi({ description: "Also set if the log exists already." }),
-    archive: archive.optional().openapi({ description: "Also set if the log exists already." }),
-    public: z
-      .boolean()
-      .optional()
-      .describe(
-        "Whether its records can be read without a token. Also set if the log exists already. `true` needs the variable `PUBLIC_LOGS`, and the action `read` too.",
-      ),
-    content_type: mediaType.optional().openapi({
-      description:
-        "The media type of all records. A log of `application/json` accepts only records with `json`.",
-    }),
-    ttl_s: z
-      .int()
-      .min(1)
-      .max(TTL_SECONDS_MAX)
-      .optional()
-      .describe("The log is deleted when it was neither read nor written for this long, s."),
-    expires_at: natural
-      .max(EXPIRES_AT_MAX)
-      .optional()
-      .describe("The log is deleted then, ms since the epoch."),
+    ...(settingsInput as { [Key in keyof Shape]: z.ZodOptional<Shape[Key]> }),
     fork: z
       .strictObject({
         source: logName.openapi({
@@ -146,19 +153,3 @@ export const logInput = z
   .openapi("LogInput", { example: { retention: { age_ms: 604800000 } } });
 
 export type LogInput = z.infer<typeof logInput>;
-
-export function settingsOf(input: LogInput): Settings {
-  const { content_type: contentType = null, ttl_s: ttlSeconds = null, expires_at: expiresAt = null } = input;
-  const { retention, archive } = input;
-  return {
-    ...plainSettings,
-    ...{ contentType, ttlSeconds, expiresAt },
-    ...(input.public !== undefined && { isPublic: input.public }),
-    retention: retention
-      ? { ageMs: retention.age_ms, bytes: retention.bytes, records: retention.records }
-      : keepAll,
-    archive: archive
-      ? { afterBytes: archive.after_bytes, afterAgeMs: archive.after_age_ms }
-      : archiveByDefault,
-  };
-}

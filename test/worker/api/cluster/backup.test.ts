@@ -96,7 +96,7 @@ describe("a restore", () => {
   const wrongJson = encodeRecords([{ format: "json", headers: [], value: new Uint8Array([0x61]) }]);
   const wrongText = encodeRecords([{ format: "text", headers: [], value: new Uint8Array([0xff]) }]);
   const finish = (writerSeq: string) => {
-    const settings = { retention: keepAll, ttlSeconds: null, expiresAt: null, fencingToken: null, writerSeq };
+    const settings = { retention: keepAll, ttlS: null, expiresAt: null, fencingToken: null, writerSeq };
     const state = { earliest: 0, closed: false, closedBy: null, archive: archiveByDefault, ...settings };
     return { kind: "finish", tail: 1, state, timestamp: 1, producer: null, deleted: false };
   };

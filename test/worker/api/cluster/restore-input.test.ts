@@ -38,7 +38,7 @@ function stepsAt(first: number) {
   const state = fc.record({
     ...{ earliest: position, closed: fc.boolean(), closedBy: producer },
     ...{ fencingToken: fc.constant(null), writerSeq: fc.constant(null) },
-    ...{ ttlSeconds: fc.option(upTo(TTL_SECONDS_MAX)), expiresAt: fc.option(time) },
+    ...{ ttlS: fc.option(upTo(TTL_SECONDS_MAX)), expiresAt: fc.option(time) },
     retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
     archive: fc.constant({ afterBytes: null, afterAgeMs: null }),
   });

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { snakeCased } from "../../../src/client/errors.ts";
+import { unpack } from "../../../src/core/log/packed.ts";
+import { mapSettings, type Setting } from "../../../src/core/log/settings.ts";
+import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
+import { encodeLogState } from "../../../src/core/log/state-codec.ts";
+import { toSeq } from "../../../src/core/log/types.ts";
+import { begun, everything, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+import { Harness } from "../../worker/api/harness.ts";
+import { backedUp, clusterWith, restore } from "./files.ts";
+
+const samples: Record<Setting["type"], unknown> = {
+  boolean: true,
+  count: 7,
+  seconds: 3_600,
+  time: Date.UTC(2999, 0),
+  mediaType: "text/plain",
+  retention: { ageMs: 60_000, bytes: null, records: 5 },
+  archive: { afterBytes: 9, afterAgeMs: null },
+};
+
+/** Settings as the API has them: a sample where `isSet`, and the default elsewhere. */
+const where = (isSet: (setting: Setting) => unknown) =>
+  snakeCased(mapSettings((setting) => (isSet(setting) ? samples[setting.type] : setting.default)));
+
+test("each setting of the table is set, changed, inherited and restored as its row says", async () => {
+  const api = new Harness({ LOCAL: "on", PUBLIC_LOGS: "on" });
+  const put = async (name: string, json: object) =>
+    (
+      await api.send("PUT", `/v1/logs/${name}`, {
+        body: JSON.stringify(json),
+        headers: { "Content-Type": "application/json" },
+      })
+    ).json;
+  const all = where(() => true);
+  expect(await put("a", all)).toMatchObject(all);
+  expect(await put("b", {})).toMatchObject(where(() => false));
+  expect(await put("b", all)).toMatchObject(where(({ isChangeable }) => isChangeable));
+  expect(await put("c", { fork: { source: "a" } })).toMatchObject(where(({ isInherited }) => isInherited));
+  const copy = await restore(clusterWith(1), [await backedUp(api)]);
+  expect((await copy.send("GET", "/v1/logs/a")).json).toMatchObject(all);
+});
+
+test("settings are stored by key, without defaults", () => {
+  const state = { ...structuredClone(plainState(toSeq(0), 0)), ttlS: 0 };
+  expect(unpack(encodeLogState(state))[1]).toEqual({ ttlS: 0 });
+});
+
+test("a node that changes a log keeps a setting of a newer version", () => {
+  const storage = begun(memoryStorage());
+  const settings = { ...plainSettings, newer: { bound: 3 } };
+  run(storage, [createCommand("a", { settings }), { kind: "fence", name: "a", token: "t" }]);
+  expect(storage.view(everything).incarnation("a")?.state).toMatchObject({
+    ...settings,
+    fencingToken: "t",
+  });
+});
