@@ -33,7 +33,7 @@ const above: Readonly<Record<string, RegExp>> = {
   "core/log": /^core\/backup\//,
   "protocol/transport": /^protocol\/(?!transport)/,
   "node/storage": /^(protocol|routing|node\/(?!storage))/,
-  "node/{archive,object,reading,requests,splits,tasks}": /^(routing|node\/sessions|protocol\/http)\//,
+  "node/{archive,reading,requests,splits,tasks}": /^(routing|node\/sessions|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams|subscriptions)\//,
   "worker/api": /^worker\/(streams|subscriptions)\//,
   "worker/{streams,subscriptions}": /^worker\/api\//,
@@ -92,7 +92,7 @@ test("only two files take objects from the bindings, so that no call leaves the 
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
   const takes = /\.(NODES|DISPATCHERS)\b|\{[^{}]*\b(NODES|DISPATCHERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
-    "node/object/durable-object.ts",
+    "node/timberline-node.ts",
     "routing/jurisdiction.ts",
   ]);
 });

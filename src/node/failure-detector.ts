@@ -87,17 +87,17 @@ export class FailureDetector {
     const { currentTerm: term } = raft.state;
     const silenceMs = this.#pingMs * silenceShare;
     const overdueAt = now() + 2 * this.#pingMs;
-    let looks = 0;
-    const look = (): void => {
-      cancel = host.after(this.#pingMs - silenceMs, look);
-      looks += 1;
+    let checks = 0;
+    const check = (): void => {
+      cancel = host.after(this.#pingMs - silenceMs, check);
+      checks += 1;
       const { currentTerm, leaderHeardAt } = raft.state;
       // Heartbeats don't show that the leader can be reached, so it gets one ping in any case.
-      if (currentTerm === term && (looks === 2 || now() - leaderHeardAt >= silenceMs))
+      if (currentTerm === term && (checks === 2 || now() - leaderHeardAt >= silenceMs))
         enter(() => this.ping());
       else if (currentTerm !== term && now() >= overdueAt) abandon();
     };
-    let cancel = host.after(silenceMs, look);
+    let cancel = host.after(silenceMs, check);
     return () => cancel();
   }
 

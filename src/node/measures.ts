@@ -196,7 +196,6 @@ export class ObjectCounters {
     this.#now = now;
   }
 
-  /** The counts so far. */
   get measures() {
     const { requests, socketMessages, rowsWritten } = this;
     const activeMs = this.#activeMs + msSince(this.#activeSince, this.#now());
@@ -245,19 +244,11 @@ export function servedLine(
 ): string | null {
   const [, trace_id, request_id] = request.traceparent?.split("-") ?? [];
   if (trace_id === undefined) return null;
-  const did = { request: subjectOf(request)?.kind ?? request.kind, log: logOf(request), ...resultOf(answer) };
+  const subject =
+    request.kind === "command" ? request.command : request.kind === "query" ? request.query : request;
+  const log = subject !== request && "name" in subject ? subject.name : undefined;
+  const did = { request: subject.kind, log, ...resultOf(answer) };
   return JSON.stringify({ kind: "served", trace_id, request_id, node, ...did, duration_ms: durationMs });
-}
-
-/** The command or the query of a request. */
-function subjectOf(request: Request) {
-  if (request.kind === "command") return request.command;
-  return request.kind === "query" ? request.query : null;
-}
-
-function logOf(request: Request): string | undefined {
-  const subject = subjectOf(request);
-  return subject !== null && "name" in subject ? subject.name : undefined;
 }
 
 /** The outcome for a log line. `seq` is the first record that was appended or read. */

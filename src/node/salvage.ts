@@ -38,7 +38,7 @@ function intactRows(
     return {
       entries: read(index - 1),
       upTo: index,
-      damaged: { index, log: storage.ownerOf(index)?.name ?? null },
+      damaged: { index, log: storage.logNameOf(index) },
     };
   }
 }

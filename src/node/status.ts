@@ -27,7 +27,7 @@ export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): 
     configurationIndex,
     load: member ? loadOf(member) : { requests: 0, readers: 0, queuedBytes: 0, uncommittedBytes: 0 },
     followsWriters: member?.options.followWriters ?? false,
-    handedOver: member?.placement.handedOver ?? null,
+    lastTransfer: member?.placement.lastTransfer ?? null,
     currentTerm: (state ?? boot.hardState).currentTerm,
     leader: state?.leader ?? null,
     commitIndex: state?.commitIndex ?? 0,

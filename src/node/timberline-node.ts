@@ -1,35 +1,376 @@
-import type { Host } from "./host.ts";
-import type { Node } from "./node.ts";
-import { NodeObject } from "./object/durable-object.ts";
-import type { SocketHandler } from "./object/socket-handler.ts";
+import { DurableObject } from "cloudflare:workers";
+import { CodecError } from "../core/log/packed.ts";
+import type { Identity } from "../core/raft/configuration.ts";
+import type { Message } from "../core/raft/messages.ts";
+import { softInvariants } from "../core/soft-invariant.ts";
+import { Alarm } from "../protocol/platform/alarm.ts";
+import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
+import { accountLimitIn } from "../protocol/transport/account-limit.ts";
+import {
+  type BootstrapRecord,
+  bodyInHeaders,
+  inHeaders,
+  pathOf,
+  paths,
+} from "../protocol/transport/calls.ts";
+import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
+import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
+import type { Answer } from "../protocol/transport/requests.ts";
+import type { Status } from "../protocol/transport/status.ts";
+import { ObjectCounters, servedLine } from "./measures.ts";
+import { Node } from "./node.ts";
+import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
+import type { Sockets } from "./sessions/sockets.ts";
+import type { Storage } from "./storage/contract.ts";
+import { Ballast, type Database, isFullError } from "./storage/database.ts";
+import { SqliteStorage } from "./storage/sqlite.ts";
 
-const fanOutOptions: FanOutOptions = {
-  pageRecords: 1_000,
-  pageBytes: 65_536,
-  roundBytes: 8_388_608,
-  stallMs: 30_000,
-};
+/**
+ * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's maintenance, setting
+ * it again costs no more than a write.
+ */
+const alarmLostAfterMs = 2_000;
 
-/** A node that serves sessions. */
-export class TimberlineNode extends NodeObject {
-  protected fanOutOptions(): FanOutOptions {
-    return fanOutOptions;
+/**
+ * The objects whose last instance ended because their database was full. They could not store this fact. If an object restarts in
+ * another isolate, it fails once more, and that isolate notes it.
+ */
+const endedFull = new Set<string>();
+
+/**
+ * The ids of the objects that a limit of the account has stopped. They can't store this fact, but their isolate usually outlives
+ * them.
+ */
+const stoppedByLimit = new Set<string>();
+
+/** The key of the pin in an object that stands for a cluster in a jurisdiction: see decision 28. */
+const JURISDICTION = "jurisdiction";
+
+/** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
+const BOOTSTRAP_RECORD = "bootstrap-record";
+
+export interface NodeEnv extends NodeVars {
+  readonly NODES: DurableObjectNamespace;
+  readonly DISPATCHERS: DurableObjectNamespace;
+  /** The bucket of the archive, if there is one. */
+  readonly ARCHIVE?: R2Bucket;
+  readonly CLUSTER?: string;
+  readonly TRACE?: string;
+}
+
+/**
+ * A node as a Durable Object: a thin shell around `Node`. All of its state is in storage and in the attachments of its
+ * sockets, so it can be stopped at any moment and resume from there.
+ */
+export class TimberlineNode extends DurableObject<NodeEnv> {
+  readonly #alarm: Alarm;
+  readonly #node: Node;
+  #sockets: Sockets | null = null;
+  readonly #host: ObjectHost;
+  /** Set between the discovery of damage and the end of this instance. */
+  #isEnding = false;
+  readonly #startedAt = Date.now();
+  readonly #counters = new ObjectCounters(() => Date.now());
+
+  constructor(ctx: DurableObjectState, env: NodeEnv) {
+    super(ctx, env);
+    softInvariants.areFatal = env.LOCAL === "on";
+    this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
+    void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
+    // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
+    const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
+    const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
+    const dispatchers = own ? env.DISPATCHERS.jurisdiction(own) : env.DISPATCHERS;
+    const options = optionsFrom(env);
+    const host = new ObjectHost({
+      counters: this.#counters,
+      storage: this.openStorage(),
+      ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
+      alarm: this.#alarm,
+      nodes,
+      dispatchers,
+      bucket: env.ARCHIVE ?? null,
+      sync: () => ctx.storage.sync(),
+      messageTimeoutMs: options.electionTimeoutMs,
+      node: () => this.#node,
+      trace:
+        env.TRACE === "on" ? (event) => console.log(JSON.stringify({ node: ctx.id.name, ...event })) : null,
+      guard: (run) => this.#guard(run),
+    });
+    this.#node = new Node(host, options);
+    this.#host = host;
+    // These sockets outlived the object's memory. Events must wait until they are served again.
+    if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#loadSockets());
   }
 
-  protected override async openSockets(
-    node: Node,
-    host: Host,
-    guard: (run: () => void) => void,
-  ): Promise<SocketHandler> {
+  protected fanOutOptions(): FanOutOptions {
+    return { pageRecords: 1_000, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
+  }
+
+  /** Where this node keeps its state. */
+  protected openStorage(): Storage {
+    return new SqliteStorage(this.#counted());
+  }
+
+  /** The object's storage, wrapped to count its rows. A statement that writes has run to its end when `exec` returns. */
+  #counted(): Database {
+    const { storage } = this.ctx;
+    const { sql } = storage;
+    return {
+      sql: {
+        exec: (query, ...bindings) => {
+          const cursor = sql.exec<never>(query, ...bindings);
+          this.#counters.rowsWritten += cursor.rowsWritten;
+          return cursor;
+        },
+        get databaseSize() {
+          return sql.databaseSize;
+        },
+      },
+      kv: storage.kv,
+      transactionSync: (body) => storage.transactionSync(body),
+    };
+  }
+
+  #setAlarm(at: number): void {
+    this.#counters.rowsWritten += 1;
+    void this.ctx.storage.setAlarm(at);
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    this.#counters.requests += 1;
+    try {
+      return await this.#counters.until(this.#route(pathOf(request), request));
+    } catch (error) {
+      if (error instanceof CodecError) return new Response(error.message, { status: 400 });
+      if (isFullError(error)) this.#stop(error);
+      throw error;
+    }
+  }
+
+  /** If this throws, the object is dropped, and the platform fires again. */
+  override async alarm(): Promise<void> {
+    this.#alarm.fired();
+    this.#run(() => this.#node.alarm());
+  }
+
+  override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
+    this.#counters.socketMessages += 1;
+    this.#run(() => this.#sockets?.message(socket, message));
+  }
+
+  override async webSocketClose(socket: WebSocket): Promise<void> {
+    this.#run(() => this.#sockets?.gone(socket));
+  }
+
+  override async webSocketError(socket: WebSocket): Promise<void> {
+    this.#run(() => this.#sockets?.gone(socket));
+  }
+
+  async #route(path: string, request: Request): Promise<Response> {
+    switch (path) {
+      case paths.messages:
+        return exchange(request, (body) => this.#messages(body));
+      case paths.call:
+        return exchange(request, (body) => this.#call(body, request.signal));
+      case paths.status:
+        return Response.json(this.#status());
+      case paths.prepare:
+        return this.#prepare(await request.json<Identity>());
+      case paths.start:
+        return Response.json(this.#run(() => this.#node.start()));
+      case paths.bootstrapRecord:
+        return Response.json(
+          this.#bootstrapRecord((await request.json<{ update: BootstrapRecord | null }>()).update),
+        );
+      case paths.jurisdiction:
+        return Response.json(this.#jurisdiction((await request.json<{ pin: string | null }>()).pin));
+      case paths.socket:
+        return this.#accept(request);
+      case paths.erase:
+        return this.#erase();
+      case paths.abort:
+        return this.#abort(new URL(request.url).searchParams.has("erase"));
+      default:
+        return new Response(null, { status: 404 });
+    }
+  }
+
+  async #accept(request: Request): Promise<Response> {
+    const sockets = await this.#loadSockets();
+    return this.#run(() => sockets.open(request));
+  }
+
+  /** Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster without that code. */
+  async #loadSockets(): Promise<Sockets> {
     const { Sockets } = await import("./sessions/sockets.ts");
-    return new Sockets({
+    this.#sockets ??= new Sockets({
       state: this.ctx,
       env: this.env,
-      node,
-      host,
-      guard,
+      node: this.#node,
+      host: this.#host,
+      guard: (run) => this.#guard(run),
       fanOutOptions: this.fanOutOptions(),
     });
+    return this.#sockets;
   }
+
+  /**
+   * Throws the platform's error while a limit of the account blocks writes. Otherwise a node that can read, but not write, would
+   * seem healthy.
+   */
+  #probeLimit(): void {
+    const id = this.ctx.id.toString();
+    if (!stoppedByLimit.has(id)) return;
+    this.ctx.storage.kv.put("probe", null);
+    stoppedByLimit.delete(id);
+    this.ctx.storage.kv.delete("probe");
+  }
+
+  #status(): Status | null {
+    this.#probeLimit();
+    // A local process that was killed may have stored entries without the alarm. A request for the status may be the only event
+    // that follows.
+    this.#run(() => this.#node.keepAlarm());
+    const status = this.#run(() => this.#node.status());
+    if (status === null) return null;
+    const storageBytes = this.ctx.storage.sql.databaseSize;
+    const { archive } = this.#host;
+    const archived = archive && { archiveFailures: archive.failures, archiveIsFailing: archive.isFailing };
+    const counted = this.#run(() => this.#node.measures);
+    const tenants = (counted?.tenants ?? []).map((one) => ({
+      ...one,
+      sockets: this.#sockets?.heldBy(one.tenant) ?? 0,
+    }));
+    const ofObject = { ...this.#counters.measures, startedAt: this.#startedAt, storageBytes, ...archived };
+    const load = { ...status.load, readers: status.load.readers + (this.#sockets?.watches ?? 0) };
+    return { ...status, load, measures: { ...counted, tenants, ...ofObject } };
+  }
+
+  async #messages(body: Uint8Array): Promise<Uint8Array> {
+    const messages = decodeMessages(body);
+    const replies = await new Promise<readonly Message[]>((resolve) => {
+      this.#run(() => this.#node.receive(messages, resolve));
+    });
+    return encodeMessages(replies);
+  }
+
+  /**
+   * Every append and read from a Worker comes here, and goes on to `Node.request` in `node.ts`. `signal` aborts if the client hangs
+   * up, or if the Worker has waited long enough.
+   */
+  async #call(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
+    const arrivedAt = Date.now();
+    const answer = await new Promise<Answer>((resolve) => {
+      const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
+      // Only a read can wait for long.
+      if (request.kind === "query") signal.addEventListener("abort", () => this.#run(cancel));
+    });
+    const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
+    const line = servedLine(request, answer, service);
+    if (line !== null) console.log(line);
+    const members = knownIndex === null ? null : this.#run(() => this.#node.membersAfter(knownIndex));
+    return encodeReply({ answer, members, arrivedAt, shards: this.#node.identity?.shards });
+  }
+
+  #prepare(sent: Identity): Response {
+    const name = `${sent.shard}/${sent.id}`;
+    if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
+      return new Response(null, { status: 400 });
+    if (this.ctx.storage.kv.get(JURISDICTION) !== undefined) return Response.json(false);
+    return Response.json(this.#run(() => this.#node.prepare(sent)));
+  }
+
+  /** See `askBootstrapRecord`. */
+  #bootstrapRecord(update: BootstrapRecord | null): BootstrapRecord | null {
+    const { kv } = this.ctx.storage;
+    const known = kv.get<BootstrapRecord>(BOOTSTRAP_RECORD) ?? null;
+    if (update === null || update.lastId <= (known?.lastId ?? 0)) return known;
+    kv.put(BOOTSTRAP_RECORD, update);
+    return update;
+  }
+
+  /** See `jurisdictionAt`. The first pin stays. */
+  #jurisdiction(pin: string | null): string | null {
+    if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
+    const { kv } = this.ctx.storage;
+    const known = kv.get<string>(JURISDICTION);
+    if (known === undefined && pin !== null) kv.put(JURISDICTION, pin);
+    return known ?? pin;
+  }
+
+  /** See `eraseNode`. A node restarts, so that none of its work continues. */
+  async #erase(): Promise<Response> {
+    // No event may reach the node between the loss of its storage and the loss of its memory.
+    await this.ctx.blockConcurrencyWhile(async () => {
+      await this.ctx.storage.deleteAll();
+      await this.ctx.storage.sync();
+      if (this.#node.identity !== null) this.ctx.abort("the node was erased");
+    });
+    return new Response(null);
+  }
+
+  async #abort(erases: boolean): Promise<Response> {
+    if (this.env.LOCAL !== "on") return new Response(null, { status: 404 });
+    if (erases) return this.#erase();
+    this.ctx.abort("a crash was asked for");
+    return new Response(null);
+  }
+
+  /**
+   * Runs an event at the node. After an exception, memory and disk may differ. So the object is dropped, waiting callers
+   * learn that their outcome is unknown, and the next event starts a new instance from storage.
+   */
+  #run<T>(body: () => T): T {
+    if (this.#isEnding) throw new Error("the node is damaged, and starts again");
+    try {
+      const result = body();
+      this.#sockets?.settled();
+      return result;
+    } catch (error) {
+      this.#stop(error);
+      throw error;
+    }
+  }
+
+  /** As `#run`, for an event without a caller. To a session, an instance that ends must look like one that has crashed. */
+  #guard(body: () => void): void {
+    try {
+      this.#run(body);
+    } catch (error) {
+      if (!this.#isEnding) throw error;
+    }
+  }
+
+  #stop(error: unknown): void {
+    if (this.#isEnding) return;
+    try {
+      this.#isEnding = this.#node.noteDamage(error);
+    } catch (refusal) {
+      this.#end(refusal);
+      return;
+    }
+    // An object that ends loses the writes that are not durable yet.
+    if (!this.#isEnding) this.#end(error);
+    else void this.ctx.blockConcurrencyWhile(() => this.ctx.storage.sync().then(() => this.#end(error)));
+  }
+
+  #end(error: unknown): void {
+    console.error("the node stops and starts again:", error);
+    if (isFullError(error)) endedFull.add(this.ctx.id.toString());
+    if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());
+    this.ctx.abort(String(error));
+  }
+}
+
+/** Answers a request. Short bodies travel in the headers, both ways: see `inHeaders`. */
+async function exchange(
+  request: Request,
+  answer: (body: Uint8Array) => Promise<Uint8Array>,
+): Promise<Response> {
+  const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
+  const headers = inHeaders(body);
+  return headers === null ? new Response(body) : new Response(null, { headers });
 }

@@ -13,7 +13,7 @@ const blockBytes = 200_000;
 /** A node whose log "a" begins with a small record, in a large block of a segment. */
 function archived() {
   const bucket = new MemoryBucket();
-  const times = { lookMs: 0, retryMs: 500, patrolMs: 1_000_000 };
+  const times = { scanMs: 0, retryMs: 500, orphanScanMs: 1_000_000 };
   const sizes = { segmentBytes: 2 * blockBytes, blockBytes: 2 * blockBytes };
   const archive = { rule: { afterBytes: 1, afterAgeMs: null }, ...sizes, ...times };
   const node = new Leader([1], bucket, { ...options, requestsMax: 100, readersMax: 100, archive });

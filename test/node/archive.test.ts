@@ -15,7 +15,7 @@ import { Trio } from "./trio.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
-  ...{ segmentBytes: 100, blockBytes: 60, lookMs: 0, retryMs: 500, patrolMs: 5_000 },
+  ...{ segmentBytes: 100, blockBytes: 60, scanMs: 0, retryMs: 500, orphanScanMs: 5_000 },
 };
 
 /** A cluster of one node with an archive. */
@@ -270,8 +270,8 @@ describe("an object that no entry is about", () => {
     const [[name = "", bytes = new Uint8Array()] = []] = cluster.bucket.objects;
     cluster.bucket.objects.set(name.replace(/[0-9a-f]+$/, "0"), bytes);
     cluster.bucket.objects.set("notes.txt", bytes);
-    for (let patrols = 0; patrols < 4; patrols += 1) {
-      cluster.leader.host.pass(archive.patrolMs);
+    for (let scans = 0; scans < 4; scans += 1) {
+      cluster.leader.host.pass(archive.orphanScanMs);
       cluster.rest();
     }
     expect(cluster.bucket.objects.size).toBe(3);
@@ -281,9 +281,9 @@ describe("an object that no entry is about", () => {
 });
 
 it("segments of a log that was deleted while a member was absent go when it is back, also after a sleep", () => {
-  const trio = new Trio({ ...plainOptions, sleepAfterMs: 1, archive: { ...archive, patrolMs: 1e9 } });
+  const trio = new Trio({ ...plainOptions, sleepAfterMs: 1, archive: { ...archive, orphanScanMs: 1e9 } });
   const bucket = new MemoryBucket();
-  // No patrol comes to help.
+  // No orphan scan comes to help.
   Object.assign(trio.host(1), { archive: bucket, random: () => 0.5 });
   const work = (...commands: readonly Command[]): void => {
     for (const command of commands) {

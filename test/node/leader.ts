@@ -33,7 +33,7 @@ const plainOptions: NodeOptions = {
   writers: { windowMs: 1_000, windows: 3, share: 0.6, appendsMin: 4, coolDownMs: 5_000 },
   archive: {
     rule: { afterBytes: null, afterAgeMs: null },
-    ...{ segmentBytes: 100, blockBytes: 50, lookMs: 100, retryMs: 1_000, patrolMs: 10_000 },
+    ...{ segmentBytes: 100, blockBytes: 50, scanMs: 100, retryMs: 1_000, orphanScanMs: 10_000 },
   },
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };

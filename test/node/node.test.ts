@@ -134,7 +134,7 @@ describe("the appends that a leader takes", () => {
         leader.acknowledge();
       }
     }
-    expect(leader.node.status()?.handedOver?.to).toBe(2);
+    expect(leader.node.status()?.lastTransfer?.to).toBe(2);
     expect(leader.host.sent.some(({ type, to }) => type === "TimeoutNow" && to === 2)).toBe(true);
   });
 });

@@ -42,10 +42,10 @@ describe("leadership", () => {
     const { cluster, placement, windows, review } = setUp();
     windows(2, 3);
     review();
-    expect(placement.handedOver).toBeNull();
+    expect(placement.lastTransfer).toBeNull();
     windows(1, 3);
     review();
-    expect(placement.handedOver).toEqual({ to: 3, cause: "writers", at: 1_700_000_000_000 });
+    expect(placement.lastTransfer).toEqual({ to: 3, cause: "writers", at: 1_700_000_000_000 });
     cluster.heartbeat();
     expect(cluster.leader.id).toBe(3);
   });
@@ -59,7 +59,7 @@ describe("leadership", () => {
     windows(5, near);
     review();
     cluster.heartbeat();
-    expect([placement.handedOver, cluster.leader.id]).toEqual([null, 1]);
+    expect([placement.lastTransfer, cluster.leader.id]).toEqual([null, 1]);
   });
 
   it("goes to the member near which most appends enter, whatever enters near a node that is not a member", () => {
@@ -69,14 +69,14 @@ describe("leadership", () => {
       windows(1, 3);
     }
     review();
-    expect(placement.handedOver?.to).toBe(3);
+    expect(placement.lastTransfer?.to).toBe(3);
   });
 
   it("stays in its region, where another member would be no nearer", () => {
     const { placement, windows, review } = setUp(["weur", "enam", "weur"]);
     windows(5, 3);
     review();
-    expect(placement.handedOver).toBeNull();
+    expect(placement.lastTransfer).toBeNull();
     expect([1, 2, 3].map((id) => placement.shareOf(id))).toEqual([1, 0, 0]);
   });
 
@@ -86,14 +86,14 @@ describe("leadership", () => {
     cluster.pass(1_000);
     expect(leader.state.sleepState).not.toBeNull();
     review();
-    expect(placement.handedOver).toBeNull();
+    expect(placement.lastTransfer).toBeNull();
   });
 
   it("stays when it is not to follow, and the shares are counted all the same", () => {
     const { placement, windows, review } = setUp(undefined, false);
     windows(5, 3);
     review();
-    expect(placement.handedOver).toBeNull();
+    expect(placement.lastTransfer).toBeNull();
     expect(placement.shareOf(3)).toBe(1);
   });
 
@@ -104,31 +104,31 @@ describe("leadership", () => {
     silent.cluster.pass(defaults.electionTimeoutMs);
     silent.windows(5, 3);
     silent.review();
-    expect(silent.placement.handedOver).toBeNull();
+    expect(silent.placement.lastTransfer).toBeNull();
 
     const lagging = setUp();
     lagging.windows(5, 3);
     lagging.cluster.node(3).crash();
     for (let entry = 0; entry < 65; entry += 1) lagging.leader.propose("");
     lagging.review();
-    expect(lagging.placement.handedOver).toBeNull();
+    expect(lagging.placement.lastTransfer).toBeNull();
     lagging.cluster.node(3).restart();
     lagging.cluster.heartbeat();
     lagging.review();
-    expect(lagging.placement.handedOver?.to).toBe(3);
+    expect(lagging.placement.lastTransfer?.to).toBe(3);
   });
 
   it("is not handed over a second time before the cool-down is over, though nothing came of the first", () => {
     const { cluster, placement, windows, review } = setUp();
     windows(3, 3);
     review();
-    const first = placement.handedOver;
+    const first = placement.lastTransfer;
     expect(first?.to).toBe(3);
     cluster.cut(1, 3);
     windows(2, 3);
     cluster.heal();
     review();
-    expect(placement.handedOver).toBe(first);
+    expect(placement.lastTransfer).toBe(first);
   });
 
   it("that comes anew counts anew", () => {
@@ -137,7 +137,7 @@ describe("leadership", () => {
     cluster.elect(2);
     cluster.elect(1);
     review();
-    expect(placement.handedOver).toBeNull();
+    expect(placement.lastTransfer).toBeNull();
     expect(placement.shareOf(3)).toBe(0);
   });
 });

@@ -138,10 +138,10 @@ describe("a node that was removed", () => {
   it("says so, once the change is in its log", () => {
     const follower = new Follower();
     follower.hear(from.append({ entries: [made], commitIndex: 1 }));
-    expect(follower.node.replica?.isOut).toBe(false);
+    expect(follower.node.replica?.isRemoved).toBe(false);
     follower.hear(
       from.append({ prevIndex: 1, prevTerm: 1, entries: [configuration(2, [1, 3])], commitIndex: 1 }),
     );
-    expect(follower.node.replica?.isOut).toBe(true);
+    expect(follower.node.replica?.isRemoved).toBe(true);
   });
 });

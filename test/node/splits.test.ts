@@ -201,7 +201,7 @@ describe("a split", () => {
   });
 
   test("leaves an archived system log to the first shard, although its name has a slot of another one", () => {
-    const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null }, patrolMs: 500 };
+    const archive = { ...options.archive, rule: { afterBytes: 0, afterAgeMs: null }, orphanScanMs: 500 };
     const bucket = new MemoryBucket();
     const fleet = new Fleet({ ...options, sleepAfterMs: 0, archive }, bucket);
     for (const _ of ["8", "4", "2", "1"]) {
@@ -217,7 +217,7 @@ describe("a split", () => {
     bucket.objects.set(orphan, new Uint8Array(1));
     for (let at = 0; at < 9; at += 1) fleet.ask("main~1/1", doing(createCommand(`log-${at}`), 0x1000));
     fleet.until(() => !bucket.objects.has(orphan));
-    fleet.pass(4 * archive.patrolMs);
+    fleet.pass(4 * archive.orphanScanMs);
     expect(bucket.objects.has(segment)).toBe(true);
   });
 });

@@ -15,21 +15,21 @@ function counted(windows: readonly Readonly<Record<number, number>>[], changed: 
   return { writers, end: windows.length * options.windowMs };
 }
 
-const carrierAfter = (...windows: readonly Readonly<Record<number, number>>[]): number | null => {
+const winnerAfter = (...windows: readonly Readonly<Record<number, number>>[]): number | null => {
   const { writers, end } = counted(windows);
-  return writers.carrier(end);
+  return writers.winner(end);
 };
 
 describe("a member carries the appends", () => {
   it("when most enter near it in so many windows in a row", () => {
-    expect(carrierAfter({ 2: 5 }, { 2: 5 }, { 2: 5 })).toBe(2);
-    expect(carrierAfter({ 1: 9 }, { 2: 5 }, { 1: 2, 2: 7 }, { 2: 5 })).toBe(2);
+    expect(winnerAfter({ 2: 5 }, { 2: 5 }, { 2: 5 })).toBe(2);
+    expect(winnerAfter({ 1: 9 }, { 2: 5 }, { 1: 2, 2: 7 }, { 2: 5 })).toBe(2);
   });
 
   it("not before the last of them is over", () => {
     const { writers, end } = counted([{ 2: 5 }, { 2: 5 }, { 2: 5 }]);
-    expect(writers.carrier(end - 1)).toBeNull();
-    expect(writers.carrier(end)).toBe(2);
+    expect(writers.winner(end - 1)).toBeNull();
+    expect(writers.winner(end)).toBe(2);
   });
 
   it.each([
@@ -55,14 +55,14 @@ describe("a member carries the appends", () => {
     ["nothing was appended for long", [{ 2: 9 }, { 2: 9 }, {}, {}, {}, { 2: 9 }, { 2: 9 }]],
     ["nothing is appended any more", [{ 2: 9 }, { 2: 9 }, { 2: 9 }, {}]],
   ])("not when %s", (_, windows) => {
-    expect(carrierAfter(...windows)).toBeNull();
+    expect(winnerAfter(...windows)).toBeNull();
   });
 
   it("is not said before the cool-down is over", () => {
     const steady = [{ 2: 5 }, { 2: 5 }, { 2: 5 }, { 2: 5 }];
     const { writers, end } = counted(steady, { coolDownMs: 401 });
-    expect(writers.carrier(end)).toBeNull();
-    expect(writers.carrier(end + 1)).toBe(2);
+    expect(writers.winner(end)).toBeNull();
+    expect(writers.winner(end + 1)).toBe(2);
   });
 });
 
@@ -70,9 +70,9 @@ describe("the shares", () => {
   it("are those of the last whole window", () => {
     const { writers, end } = counted([{ 1: 1, 2: 3 }, { 3: 5 }]);
     expect([1, 2, 3].map((id) => writers.shareOf(id))).toEqual([0.25, 0.75, 0]);
-    writers.carrier(end);
+    writers.winner(end);
     expect([1, 2, 3].map((id) => writers.shareOf(id))).toEqual([0, 0, 1]);
-    writers.carrier(end + options.windowMs);
+    writers.winner(end + options.windowMs);
     expect([1, 2, 3].map((id) => writers.shareOf(id))).toEqual([0, 0, 0]);
   });
 });

@@ -8,7 +8,7 @@ const [moved = ""] = namesIn(3);
 test("a damaged term does not make the old shard remove the segments of the new one", async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
   const bucket = new MemoryBucket();
-  const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600, patrolMs: 1_000 };
+  const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600, orphanScanMs: 1_000 };
   const nodes = new FleetNodes({ archive }, bucket);
   const { fleet, down } = nodes;
   await nodes.isolate().sendJson("PUT", `/v1/logs/${moved}`, { archive: { after_bytes: 1 } });

@@ -18,7 +18,7 @@ const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).js
 /** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  const archive = { ...options.archive, segmentBytes: 1_500, blockBytes: 1_500, patrolMs: 3_000 };
+  const archive = { ...options.archive, segmentBytes: 1_500, blockBytes: 1_500, orphanScanMs: 3_000 };
   const small = { sleepAfterMs: 0, appendBytesMax: 2_000, inflightMax: 1, archive };
   nodes = new FleetNodes(small, new MemoryBucket());
   api = nodes.isolate();

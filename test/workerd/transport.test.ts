@@ -3,7 +3,7 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { encodeRecords } from "../../src/core/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
-import { type ObjectDeps, ObjectHost } from "../../src/node/object/object-host.ts";
+import { type ObjectDeps, ObjectHost } from "../../src/node/object-host.ts";
 import {
   abortNode,
   askNode,

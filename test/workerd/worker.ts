@@ -1,9 +1,9 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Persist } from "../../src/core/raft/ready.ts";
-import type { NodeEnv } from "../../src/node/object/durable-object.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
 import type { Storage } from "../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import "../../src/dispatcher/subscriptions.ts";
 import { TimberlineDispatcher as Dispatcher } from "../../src/dispatcher/dispatcher.ts";

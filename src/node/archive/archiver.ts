@@ -47,7 +47,7 @@ export class Archiver implements BackgroundTask {
   /** Logs that have a segment due, in the order of their turns. */
   readonly #due = new Set<string>();
   readonly #scan: LogScan;
-  #lookAt = 0;
+  #scanAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
   /** The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment again. */
@@ -79,7 +79,7 @@ export class Archiver implements BackgroundTask {
   /** The next batches to archive. Logs with many such batches take turns. */
   #next(upTo: Index): Due | null {
     const view = this.#deps.storage.view(upTo);
-    if (this.#deps.now() >= this.#lookAt) this.#look(view, upTo);
+    if (this.#deps.now() >= this.#scanAt) this.#findDue(view, upTo);
     for (const name of this.#due) {
       this.#due.delete(name);
       const span = this.#spanOf(name, view);
@@ -91,14 +91,14 @@ export class Archiver implements BackgroundTask {
   }
 
   /** Looks for logs with a segment due, some at a time. */
-  #look(view: LogView, upTo: Index): void {
-    this.#lookAt = this.#deps.now() + this.#deps.options.archive.lookMs;
-    const { changed, turns } = this.#scan.next(upTo);
-    const range = { prefix: "", after: this.#after, limit: turns, upTo };
+  #findDue(view: LogView, upTo: Index): void {
+    this.#scanAt = this.#deps.now() + this.#deps.options.archive.scanMs;
+    const { changed, limit } = this.#scan.next(upTo);
+    const range = { prefix: "", after: this.#after, limit, upTo };
     const names = this.#deps.storage.names(range);
     for (const name of [...changed.map((incarnation) => incarnation.name), ...names])
       if (this.#spanOf(name, view) !== null) this.#due.add(name);
-    this.#after = names.length < turns ? null : (names.at(-1) ?? null);
+    this.#after = names.length < limit ? null : (names.at(-1) ?? null);
   }
 
   #spanOf(name: string, view: LogView): Due | null {

@@ -12,7 +12,7 @@ interface Hints {
 }
 
 /**
- * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. A patrol also
+ * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. It also
  * scans for orphans, which a crashed leader can leave.
  *
  * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a deposed leader. All
@@ -29,18 +29,18 @@ export class Reclaimer implements BackgroundTask {
   isBusy = false;
   #dueAt = 0;
   /**
-   * When the next patrol starts. A patrol costs a call, so the first one starts at a random time: most short-lived nodes skip
+   * When the next orphan scan starts. An orphan scan costs a call, so the first one starts at a random time: most short-lived nodes skip
    * it.
    */
-  #patrolAt: number;
-  /** Where the next patrol begins. Null: at a random location, because this instance may die before the end. */
-  #patrol: string | null = null;
+  #orphanScanAt: number;
+  /** Where the next orphan scan begins. Null: at a random slot, because this instance may die before the end. */
+  #orphanCursor: string | null = null;
 
   constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
     this.#seen = hints.reclaimer ?? null;
     this.#deps = deps;
     this.#store = store;
-    this.#patrolAt = deps.now() + deps.host.random() * deps.options.archive.patrolMs;
+    this.#orphanScanAt = deps.now() + deps.host.random() * deps.options.archive.orphanScanMs;
   }
 
   /** If a member is absent, a deletion is noticed only when that member is back. */
@@ -56,11 +56,11 @@ export class Reclaimer implements BackgroundTask {
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
     const now = this.#deps.now();
-    if (now >= this.#patrolAt) {
-      this.#patrolAt = now + this.#deps.options.archive.patrolMs;
+    if (now >= this.#orphanScanAt) {
+      this.#orphanScanAt = now + this.#deps.options.archive.orphanScanMs;
       const { from, until } = this.#deps.splits.slotsAt(commitIndex);
-      this.#patrol ??= folderOfSlot(from + Math.floor(this.#deps.host.random() * (until - from)));
-      this.#cursors.add(this.#patrol);
+      this.#orphanCursor ??= folderOfSlot(from + Math.floor(this.#deps.host.random() * (until - from)));
+      this.#cursors.add(this.#orphanCursor);
     }
     if (!this.isBusy && now >= this.#dueAt) this.#goOn();
   }
@@ -78,11 +78,11 @@ export class Reclaimer implements BackgroundTask {
   #goOn(): void {
     const [cursor] = this.#cursors;
     this.isBusy = cursor !== undefined;
-    if (cursor !== undefined) this.#store.list(cursor, (names) => this.#look(cursor, names));
+    if (cursor !== undefined) this.#store.list(cursor, (names) => this.#removeObsolete(cursor, names));
   }
 
   /** Removes the obsolete objects among the names after `cursor`, and continues if more may follow. */
-  #look(cursor: string, names: readonly string[] | null): void {
+  #removeObsolete(cursor: string, names: readonly string[] | null): void {
     if (names === null) {
       this.#pause();
       return;
@@ -91,7 +91,7 @@ export class Reclaimer implements BackgroundTask {
     const obsolete = this.#obsoleteOf(names);
     const done = (): void => {
       this.#cursors.delete(cursor);
-      if (cursor === this.#patrol) this.#patrol = this.#patrolAfter(last);
+      if (cursor === this.#orphanCursor) this.#orphanCursor = this.#orphanCursorAfter(last);
       if (last !== "" && obsolete.includes(last)) this.#cursors.add(last);
       this.#goOn();
     };
@@ -99,8 +99,8 @@ export class Reclaimer implements BackgroundTask {
     else this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
   }
 
-  /** Where a patrol goes on after an object's name. It begins again once it has passed the shard's slots. */
-  #patrolAfter(last: string): string {
+  /** Where an orphan scan goes on after an object's name. It begins again once it has passed the shard's slots. */
+  #orphanCursorAfter(last: string): string {
     const { from, until } = this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
     const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
     return isWithin ? last : from === 0 ? "" : folderOfSlot(from);
@@ -135,7 +135,7 @@ export class Reclaimer implements BackgroundTask {
   }
 }
 
-/** The folders that hold segments of a log or of its sources. A patrol finds the folders of incarnations that have no rows left. */
+/** The folders that hold segments of a log or of its sources. An orphan scan finds the folders of incarnations that have no rows left. */
 function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {

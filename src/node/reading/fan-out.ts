@@ -63,7 +63,7 @@ export class FanOut {
   /** Readers that wait for the archive. */
   readonly #fetching = new Set<LiveReader>();
   /** The readable index up to which readers were notified. */
-  #toldIndex: Index = toIndex(0);
+  #notifiedIndex: Index = toIndex(0);
   /** The pages that were read as of `#pagesIndex`, by log and position. */
   readonly #pages = new Map<string, QueryResult | null>();
   #pagesIndex: Index = toIndex(0);
@@ -116,9 +116,9 @@ export class FanOut {
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
-    if (this.#byLog.size > 0 && index !== this.#toldIndex)
-      this.#wake(replica.changed(this.#toldIndex, index));
-    this.#toldIndex = advanced(this.#toldIndex, index, "the index that readers know");
+    if (this.#byLog.size > 0 && index !== this.#notifiedIndex)
+      this.#wake(replica.changed(this.#notifiedIndex, index));
+    this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
     this.#goOn();
   }
 

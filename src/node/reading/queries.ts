@@ -29,7 +29,7 @@ import type {
 import { BlockCache } from "../archive/block-cache.ts";
 import { BlocksMissing, endOf, lost, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
-import type { LogHead, MetadataRange, NameRange, Room, Storage } from "../storage/contract.ts";
+import type { LogHead, MetadataRange, NameRange, PageLimits, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
 
 /** The most names that one answer scans. Meanwhile the node does nothing else. */
@@ -45,19 +45,12 @@ const FORKS_MAX = 1_000;
 const emptyCache = new BlockCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing` if more parts must
+ * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing` if more blocks must
  * be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws `StorageError`.
  */
-export function resultOf(
-  query: Exclude<Query, PullQuery>,
-  storage: Storage,
-  upTo: Index,
-  cache = emptyCache,
-  slots = allSlots,
-  reading = new Reading(storage, cache, upTo),
-): QueryResult | BlocksMissing {
+export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | BlocksMissing {
   try {
-    return evaluate(query, storage, upTo, cache, slots, reading);
+    return evaluate(...args);
   } catch (error) {
     if (error instanceof BlocksMissing) return error;
     throw error;
@@ -307,9 +300,9 @@ function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: numbe
 }
 
 /** Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any exists. */
-function readSpans(reading: Reading, spans: readonly HeldSpan[], room: Room): readonly StoredBatch[] {
+function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLimits): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
-  let { recordsMax, bytesMax } = room;
+  let { recordsMax, bytesMax } = limits;
   for (const { log, from, until, archived } of spans) {
     if (recordsMax <= 0 || bytesMax <= 0) break;
     const range = { log, from: toSeq(from), until: toSeq(until), recordsMax, bytesMax };

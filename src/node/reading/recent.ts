@@ -1,6 +1,7 @@
 import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
 import type { Persist } from "../../core/raft/ready.ts";
+import type { State } from "../../core/raft/state.ts";
 import type { Entry, Index, LogReader, Term } from "../../core/raft/types.ts";
 import { type Storage, takeWithin } from "../storage/contract.ts";
 
@@ -58,8 +59,8 @@ export class RecentEntries implements LogReader {
     const first = this.#entries[0];
     if (first === undefined || from < first.index) return this.#storage.entries(from, to, limit);
     const range = this.#entries.slice(from - first.index, to - first.index + 1);
-    const room = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: limit };
-    return takeWithin(range, room, ({ data }) => ({ records: 0, bytes: data.byteLength }));
+    const limits = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: limit };
+    return takeWithin(range, limits, ({ data }) => ({ records: 0, bytes: data.byteLength }));
   }
 
   rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] {
@@ -79,10 +80,7 @@ export class RecentEntries implements LogReader {
 }
 
 /** The entry as of which a view shows the logs. The leader gives the state of consensus, which moves on. */
-interface Viewpoint {
-  readonly currentTerm: Term;
-  readonly lastIndex: Index;
-}
+type LogEnd = Pick<State, "currentTerm" | "lastIndex">;
 
 /**
  * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what the last decisions
@@ -90,7 +88,7 @@ interface Viewpoint {
  * decisions change a log. Everything else is read from the rows. Readers have such a view too, as of one committed entry.
  */
 export class RecentLogs implements LogView {
-  readonly #at: Viewpoint;
+  readonly #at: LogEnd;
   readonly #storage: Storage;
   /** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
   readonly #rememberedMax: number;
@@ -103,7 +101,7 @@ export class RecentLogs implements LogView {
   /** The last result of `batchStoredBy` for each producer. */
   readonly #earlierBatches = new Map<string, ProducerBatch>();
 
-  constructor(at: Viewpoint, storage: Storage, rememberedMax = 2_000) {
+  constructor(at: LogEnd, storage: Storage, rememberedMax = 2_000) {
     this.#at = at;
     this.#rememberedMax = rememberedMax;
     this.#storage = storage;

@@ -1,7 +1,6 @@
 import { holds, type Slots } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
-import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
@@ -9,12 +8,11 @@ import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transpo
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import { type BlocksMissing, Reading } from "../archive/reading.ts";
 import type { NodeDeps } from "../host.ts";
-import type { Splits } from "../splits/splits.ts";
-import { isFault, type Storage } from "../storage/contract.ts";
+import { isFault } from "../storage/contract.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
-/** The most logs whose incarnation and reader are remembered for readers. */
+/** The most logs whose incarnation and tail are remembered for readers. */
 const rememberedMax = 100;
 
 /** Serves reads at once, from the node's own rows. */
@@ -23,23 +21,19 @@ export class Replica {
   readonly limiter: RateLimiter;
   /** How many live readers a log has here. The node's `FanOut` sets this, if there is one. */
   readersOf: (log: LogId) => number = () => 0;
-  readonly #raft: Raft;
-  readonly #storage: Storage;
-  readonly #splits: Splits;
+  readonly #deps: NodeDeps;
   readonly #cache: BlockCache;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor({ raft, storage, splits }: NodeDeps, cache: BlockCache, limiter: RateLimiter) {
+  constructor(deps: NodeDeps, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
-    this.#raft = raft;
-    this.#storage = storage;
-    this.#splits = splits;
+    this.#deps = deps;
     this.#cache = cache;
   }
 
   /** Whether the node was removed, and so does not learn of new commits. */
-  get isOut(): boolean {
-    const { role, configuration, id, isRemoved } = this.#raft.state;
+  get isRemoved(): boolean {
+    const { role, configuration, id, isRemoved } = this.#deps.raft.state;
     return isRemoved || (role.name !== "leader" && !isMember(configuration, id));
   }
 
@@ -48,20 +42,20 @@ export class Replica {
    * yet. A known commit always lies after the snapshot, because compaction leaves the last entries.
    */
   get readableIndex(): Index | null {
-    const { commitIndex, snapshot } = this.#raft.state;
+    const { commitIndex, snapshot } = this.#deps.raft.state;
     const isKnown = commitIndex > snapshot.index && commitIndex >= snapshot.readableIndex;
     return isKnown ? commitIndex : null;
   }
 
   /** The slots of the node's shard, as of the last commit that the node knows. */
   get slots(): Slots {
-    return this.#splits.slotsAt(this.#raft.state.commitIndex);
+    return this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
   }
 
   /** The logs that entries in (after, upTo] changed; null: any log may have changed, because a snapshot or a split came in. */
   changed(after: Index, upTo: Index): readonly LogId[] | null {
-    const isAny = after < this.#raft.state.snapshot.index || this.#splits.changeIn(after, upTo);
-    return isAny ? null : this.#storage.touched(after, upTo);
+    const isAny = after < this.#deps.raft.state.snapshot.index || this.#deps.splits.changeIn(after, upTo);
+    return isAny ? null : this.#deps.storage.touched(after, upTo);
   }
 
   /** Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
@@ -69,7 +63,7 @@ export class Replica {
     const { view } = this.#reading(upTo);
     const newest = view.incarnation(name);
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
-    return isOver || !holds(this.#splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
+    return isOver || !holds(this.#deps.splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
   }
 
   /** Reads a page, as `result` does. */
@@ -82,10 +76,10 @@ export class Replica {
    * the records, and another node may. If blocks are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | BlocksMissing | null {
-    if (query.kind === "pull") return this.#splits.pulled(query, upTo);
-    const slots = this.#splits.slotsAt(upTo);
+    if (query.kind === "pull") return this.#deps.splits.pulled(query, upTo);
+    const slots = this.#deps.splits.slotsAt(upTo);
     try {
-      return resultOf(query, this.#storage, upTo, this.#cache, slots, this.#reading(upTo));
+      return resultOf(query, this.#deps.storage, upTo, this.#cache, slots, this.#reading(upTo));
     } catch (error) {
       if (!isFault(error, "unreadable")) throw error;
       console.error("a read failed:", error);
@@ -93,11 +87,11 @@ export class Replica {
     }
   }
 
-  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and reader only once. */
+  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and tail only once. */
   #reading(upTo: Index): Reading {
     if (this.#last?.upTo !== upTo) {
-      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#storage, rememberedMax);
-      this.#last = { upTo, reading: new Reading(this.#storage, this.#cache, upTo, view) };
+      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#deps.storage, rememberedMax);
+      this.#last = { upTo, reading: new Reading(this.#deps.storage, this.#cache, upTo, view) };
     }
     return this.#last.reading;
   }
@@ -121,6 +115,5 @@ export interface LiveReader {
   move(position: ReaderPosition): void;
   /** Sends the records of a page, starting at the live reader's position. Returns the credit that this takes, bytes. */
   send(page: Page): number;
-  /** The reader ends. */
   end(why: ReaderEnd): void;
 }

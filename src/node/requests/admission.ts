@@ -30,7 +30,7 @@ export function admit(
   const reply = replyTo(deps, request, answer);
   const measured = deps.counters.arrived(request, reply);
   // A removed node learns of no more commits, so it can't serve reads.
-  const refusal = deps.replica.isOut ? "not-leader" : load.refusal(request, waiting.unconfirmed);
+  const refusal = deps.replica.isRemoved ? "not-leader" : load.refusal(request, waiting.unconfirmed);
   if (refusal !== null) {
     // If nothing else arrives, only this call can notice that the alarm was lost.
     deps.alarm.arm();

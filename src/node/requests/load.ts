@@ -113,7 +113,7 @@ function bytesOf(request: Request): number {
   return request.commands.reduce((sum, command) => sum + queuedBytesOf(command), 0);
 }
 
-/** The bytes that a command takes of a node's room while it waits. */
+/** The bytes that a command counts as while it waits. */
 export const queuedBytesOf = (command: Command): number => overheadBytes + payloadBytes(command);
 
 /** The bytes of the records or the metadata entry in a command. */

@@ -20,7 +20,6 @@ import { allSlots, hasSlot, holds, slotOf } from "../../core/log/slot.ts";
 import { autoCreates } from "../../core/log/state.ts";
 import { type Command, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
 import { firstNeeded, type LogView } from "../../core/log/view.ts";
-import type { Raft } from "../../core/raft/raft.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
 import { type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type {
@@ -30,7 +29,6 @@ import type {
   UsageQuery,
 } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
-import type { Splits } from "../splits/splits.ts";
 import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
@@ -73,11 +71,9 @@ interface Hints {
  * limits costs nothing. The counts are right as long as this node leads: then only its own entries change a log.
  */
 export class Quotas implements BackgroundTask {
-  readonly #raft: Raft;
-  readonly #storage: Storage;
+  readonly #deps: NodeDeps;
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
-  readonly #splits: Splits;
   readonly #limiter: RateLimiter;
   #term: Term;
   /** The stored quotas, by tenant. */
@@ -87,13 +83,11 @@ export class Quotas implements BackgroundTask {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor({ raft, storage, splits }: NodeDeps, view: LogView, limiter: RateLimiter, hints: Hints) {
-    this.#splits = splits;
+  constructor(deps: NodeDeps, view: LogView, limiter: RateLimiter, hints: Hints) {
     this.#view = view;
-    this.#raft = raft;
-    this.#storage = storage;
+    this.#deps = deps;
     this.#limiter = limiter;
-    this.#term = raft.state.currentTerm;
+    this.#term = deps.raft.state.currentTerm;
     this.#counts = new Map(hints.counts);
   }
 
@@ -180,7 +174,7 @@ export class Quotas implements BackgroundTask {
 
   /** Notes that the true usage may be lower than a count. */
   #doubt(count: Count): void {
-    count.freedAt = Math.min(count.freedAt, this.#raft.state.lastIndex);
+    count.freedAt = Math.min(count.freedAt, this.#deps.raft.state.lastIndex);
   }
 
   /** Counts one more part of a quota's logs, if that is needed. Returns whether all are counted. */
@@ -195,13 +189,9 @@ export class Quotas implements BackgroundTask {
       count = { logs: 0, bytes: 0, upTo: "", freedAt: Number.MAX_SAFE_INTEGER };
     this.#counts.set(prefix, count);
     if (count.upTo === null) return true;
-    const { lastIndex } = this.#raft.state;
-    const part = usageOf(
-      { prefix, after: count.upTo },
-      this.#storage,
-      lastIndex,
-      this.#splits.slotsAt(lastIndex),
-    );
+    const { raft, storage, splits } = this.#deps;
+    const { lastIndex } = raft.state;
+    const part = usageOf({ prefix, after: count.upTo }, storage, lastIndex, splits.slotsAt(lastIndex));
     this.#limiter.charge(tenant, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
@@ -209,7 +199,7 @@ export class Quotas implements BackgroundTask {
   }
 
   #review(): void {
-    const { currentTerm } = this.#raft.state;
+    const { currentTerm } = this.#deps.raft.state;
     for (const known of [this.#stored, this.#counts, this.#buckets])
       if (currentTerm !== this.#term || known.size >= rememberedMax) known.clear();
     this.#term = currentTerm;
@@ -263,16 +253,16 @@ export function usageOf(
   const aliases = namesInKeys(ALIASES_LOG, range, storage);
   // The subscriptions are in the first shard.
   const subscriptions = hasSlot(slots, 0) ? namesInKeys(SUBSCRIPTIONS_LOG, range, storage) : [];
-  const found = storage.holdings(range);
+  const found = storage.usages(range);
   // The part ends where the first of the lists is cut off.
   const lists = [found.map(({ incarnation }) => incarnation.name), aliases, subscriptions];
   const [next = null] = lists.flatMap((names) => names[namesMax - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
-  const holdings = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
+  const usages = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
   let [logs, bytes] = [0, (ownAliases.length + subscriptions.filter(isInPart).length) * ITEM_BYTES];
-  for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of holdings) {
+  for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;

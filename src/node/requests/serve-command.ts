@@ -84,7 +84,8 @@ function serveAs(
   const home = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
   const decision = decide(command, deps.logs, deps.host.now(), beganAt, home);
   if (decision.kind === "propose") return propose(deps, command.name, decision, recipients);
-  const lack = decision.unwritten && lackOfRoom(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
+  const lack =
+    decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
   if (lack) return failAll(deps, lack, recipients);
   const answer = toAnswer(decision.outcome);
   for (const { pending } of recipients.map(({ caller }) => caller))
@@ -93,7 +94,7 @@ function serveAs(
 }
 
 /** Why the entry of a dry run would not fit; null: it would. */
-function lackOfRoom(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
+function lackOfSpace(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
   const fits = deps.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, deps.logs);
   return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
@@ -121,7 +122,7 @@ function propose(
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   if (entry.kind === "metadata" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
     deps.notifier.metadataChanged(index, entry.value === null);
-  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) deps.notifier.marked(index);
+  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) deps.notifier.logCreated(index);
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
     if (isAppend) deps.placement.appended(caller.near, deps.now());

@@ -18,7 +18,7 @@ type Asked = RequestHeader & QueryRequest;
 
 /**
  * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
- * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the notification of
+ * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the message about
  * its commit is on its way.
  */
 export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {
@@ -93,7 +93,15 @@ function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): v
   }
   const result = deps.replica.result(query, index);
   if (result instanceof BlocksMissing) {
-    awaitBlocks(deps, request, result, pending);
+    pending.ifLate = () => failure(deps, "archive-unavailable");
+    deps.replica.fetch(result, {
+      tenant,
+      isWaiting: () => !pending.isAnswered,
+      done: (isThere, hasPaid) => {
+        if (isThere) answerQuery(deps, request, toIndex(0), pending, hasPaid);
+        else pending.answer(pending.ifLate());
+      },
+    });
     return;
   }
   if (result === null) {
@@ -111,30 +119,12 @@ function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): v
   }
 }
 
-/** With this many followers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
+/** With this many live readers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
 export const CROWD = 1_000;
 
 function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: Page): boolean {
-  const room = CROWD - replica.readersOf(log);
-  return tails.size >= room && tails.count((wait) => wait.log === log) >= room;
-}
-
-/** Fetches the missing blocks of segments, and then reads again. */
-function awaitBlocks(
-  deps: MemberDeps,
-  request: Asked,
-  missing: BlocksMissing,
-  pending: PendingRequest,
-): void {
-  pending.ifLate = () => failure(deps, "archive-unavailable");
-  deps.replica.fetch(missing, {
-    tenant: request.tenant ?? "",
-    isWaiting: () => !pending.isAnswered,
-    done: (isThere, hasPaid) => {
-      if (isThere) answerQuery(deps, request, toIndex(0), pending, hasPaid);
-      else pending.answer(pending.ifLate());
-    },
-  });
+  const missing = CROWD - replica.readersOf(log);
+  return tails.size >= missing && tails.count((wait) => wait.log === log) >= missing;
 }
 
 /** Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is trimmed. */

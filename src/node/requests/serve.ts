@@ -1,7 +1,7 @@
 import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { MembersChange } from "../../core/raft/membership.ts";
-import { type NodeId, toIndex } from "../../core/raft/types.ts";
+import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
 import type {
   Answer,
   CommandRequest,
@@ -73,15 +73,9 @@ function serveReadIndex(
 ): void {
   const { lastIndex, currentTerm: term } = deps.raft.state;
   const next = toIndex(lastIndex + 1);
-  pending.ifCommitted = () => ({ index: next, term, answer: { kind: "read-index", index: next } });
-  confirm(
-    deps,
-    toIndex(0),
-    pending,
-    (index) => pending.answer({ kind: "read-index", index }),
-    asker,
-    mayWrite,
-  );
+  const answerAt = (index: Index): Answer => ({ kind: "read-index", index });
+  pending.ifCommitted = () => ({ index: next, term, answer: answerAt(next) });
+  confirm(deps, toIndex(0), pending, (index) => pending.answer(answerAt(index)), asker, mayWrite);
 }
 
 /** Serves requests that only a leader can serve. */
@@ -182,10 +176,10 @@ function lacksDate(
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
-/** Begins a hand-over. The answer says only that it has begun. Whether leadership moves shows in the status. */
+/** Begins a leadership transfer. The answer says only that it has begun. Whether leadership moves shows in the status. */
 function serveTransfer(deps: MemberDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
-  const begun = to === raft.state.id ? "begun" : placement.handOver(to, "request");
+  const begun = to === raft.state.id ? "begun" : placement.transfer(to, "request");
   pending.answer(begun === "begun" ? { kind: "transferring" } : failure(deps, begun));
 }
 

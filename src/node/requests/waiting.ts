@@ -8,18 +8,6 @@ import type { Answer } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import type { Load } from "./load.ts";
 
-/** A request waits until this index is committed. */
-interface CommitWait {
-  readonly index: Index;
-  readonly run: () => void;
-}
-
-/** A request waits for a log to change. */
-interface TailWait {
-  readonly log: LogId;
-  readonly run: () => void;
-}
-
 /** A follower waits for the answer to a request that it has forwarded. */
 interface FollowerWait {
   readonly follower: NodeId;
@@ -34,14 +22,15 @@ type ReadWait = (index: Index | null) => void;
 export class Waiting {
   readonly #deps: NodeDeps;
   /** Writes that wait for their own entries. */
-  readonly entries = new Waits<CommitWait>();
+  readonly entries = new Waits<{ readonly index: Index }>();
   /** Reads that wait for the index that they must see. */
-  readonly commits = new Waits<CommitWait>();
-  readonly tails = new Waits<TailWait>();
+  readonly commits = new Waits<{ readonly index: Index }>();
+  /** Long polls that wait for a log to change. */
+  readonly tails = new Waits<{ readonly log: LogId }>();
   readonly #reads = new Map<number, ReadWait>();
   readonly #followers = new Set<FollowerWait>();
   /** The commit index up to which waits for changed logs were notified. */
-  #toldCommit: Index = toIndex(0);
+  #notifiedIndex: Index = toIndex(0);
 
   constructor(deps: NodeDeps) {
     this.#deps = deps;
@@ -78,7 +67,7 @@ export class Waiting {
     if (role.name !== "leader") this.#loseReads();
     this.entries.end(({ index }) => index <= commitIndex);
     this.commits.end(({ index }) => index <= commitIndex);
-    this.#tellTails(commitIndex);
+    this.#notifyTails(commitIndex);
     for (const wait of this.#followers) this.#answerEarly(wait);
   }
 
@@ -101,20 +90,22 @@ export class Waiting {
   }
 
   /** Lets requests read again if their log has changed. A snapshot or a split may have changed any log. */
-  #tellTails(commitIndex: Index): void {
-    const told = this.#toldCommit;
+  #notifyTails(commitIndex: Index): void {
+    const notified = this.#notifiedIndex;
     const { snapshot } = this.#deps.raft.state;
-    if (commitIndex === told || commitIndex < snapshot.readableIndex) return;
-    this.#toldCommit = advanced(told, commitIndex, "the index that requests know");
+    if (commitIndex === notified || commitIndex < snapshot.readableIndex) return;
+    this.#notifiedIndex = advanced(notified, commitIndex, "the index that requests know");
     if (this.tails.size === 0) return;
-    const isAny = told < snapshot.index || this.#deps.splits.changeIn(told, commitIndex);
-    const logs = isAny ? null : this.#deps.storage.touched(told, commitIndex);
+    const isAny = notified < snapshot.index || this.#deps.splits.changeIn(notified, commitIndex);
+    const logs = isAny ? null : this.#deps.storage.touched(notified, commitIndex);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }
 
-class Waits<T extends { readonly run: () => void }> {
-  readonly #waits = new Set<T>();
+type Wait<T> = T & { readonly run: () => void };
+
+class Waits<T> {
+  readonly #waits = new Set<Wait<T>>();
 
   get size(): number {
     return this.#waits.size;
@@ -125,7 +116,7 @@ class Waits<T extends { readonly run: () => void }> {
   }
 
   /** Returns a function that cancels the wait. */
-  add(wait: T): () => void {
+  add(wait: Wait<T>): () => void {
     this.#waits.add(wait);
     return () => this.#waits.delete(wait);
   }
@@ -213,7 +204,7 @@ export class Readers {
   /** Whether live readers follow logs here. */
   #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
-  #isTold = false;
+  #isReported = false;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -226,7 +217,7 @@ export class Readers {
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);
-    if (messages.some(({ type }) => type === "AppendEntries")) this.#isTold = hasReaders;
+    if (messages.some(({ type }) => type === "AppendEntries")) this.#isReported = hasReaders;
   }
 
   /** Call this whenever live readers may have come or gone. */
@@ -239,8 +230,8 @@ export class Readers {
   review(): void {
     const { raft, host, counters, options } = this.#deps;
     const { leader, id } = raft.state;
-    if (this.#isTold || leader === null || leader === id || !this.#isKeptWaiting()) return;
-    this.#isTold = true;
+    if (this.#isReported || leader === null || leader === id || !this.#isKeptWaiting()) return;
+    this.#isReported = true;
     counters.calls += 1;
     host.forward(leader, { kind: "read-index" }, options.electionTimeoutMs, () => {});
   }

@@ -48,7 +48,7 @@ interface Waiting {
 const gatherMs = 1;
 
 /**
- * The most bytes in one call, unless its first append alone is larger. A larger call could use up the room that tenants share.
+ * The most bytes in one call, unless its first append alone is larger. A larger call could use up the bytes that tenants share.
  */
 const callBytesMax = 2_097_152;
 
@@ -61,7 +61,7 @@ const pipelineMs = 8;
 /** A call that takes longer has waited for something else than the distance, ms. */
 const callMsMax = 400;
 
-type Told = Waiting & { readonly answer: AppendAnswer };
+type Answered = Waiting & { readonly answer: AppendAnswer };
 
 /** The appends of a session to one log that have no answer yet. */
 interface Pipeline {
@@ -72,7 +72,7 @@ interface Pipeline {
   readonly calls: {
     readonly id: string;
     readonly appends: readonly Waiting[];
-    readonly told: Promise<readonly Told[]>;
+    readonly results: Promise<readonly Answered[]>;
   }[];
   readonly firstBatches: FirstBatches;
   /** Called when an append is added. */
@@ -132,17 +132,17 @@ export class AppendQueue {
     while (waiting.length + calls.length > 0) {
       const [oldest] = calls;
       if (oldest === undefined && this.#together > 1) await this.#node.pause(gatherMs);
-      const told =
-        oldest === undefined ? null : await Promise.race([oldest.told, this.#nextCallDue(pipeline)]);
-      if (told === null)
+      const results =
+        oldest === undefined ? null : await Promise.race([oldest.results, this.#nextCallDue(pipeline)]);
+      if (results === null)
         this.#send(
           pipeline,
           pipeline.firstBatches.flag(waiting.splice(0, fitting(waiting)), oldest?.appends[0]),
         );
-      else if (told.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
+      else if (results.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
       else {
         calls.shift();
-        for (const { resolve, answer } of told) resolve(answer);
+        for (const { resolve, answer } of results) resolve(answer);
       }
     }
     this.#logs.delete(log);
@@ -172,14 +172,14 @@ export class AppendQueue {
     const commands = appends.map(({ command }) => command);
     const beganAt = appends[0]?.at ?? this.#node.now();
     const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
-    const ask = async (): Promise<readonly Told[]> => {
+    const ask = async (): Promise<readonly Answered[]> => {
       try {
         const sentAt = this.#node.now();
         const asked = this.#refusal(log) ?? (await this.#node.ask(request));
         this.#lastCall.ms = Math.min(callMsMax, this.#node.now() - sentAt);
-        const told = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
-        if (told.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
-        return told;
+        const results = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
+        if (results.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
+        return results;
       } catch (error) {
         for (const { reject } of appends) reject(error);
         return [];
@@ -188,7 +188,7 @@ export class AppendQueue {
       }
     };
     this.#together = appends.length;
-    calls.push({ id, appends, told: ask() });
+    calls.push({ id, appends, results: ask() });
   }
 
   /**
@@ -201,10 +201,10 @@ export class AppendQueue {
     const node = this.#node;
     const deadline = node.now() + patienceMs;
     for (;;) {
-      const told = (await Promise.all(pipeline.calls.splice(0).map((call) => call.told))).flat();
-      const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(told);
+      const results = (await Promise.all(pipeline.calls.splice(0).map((call) => call.results))).flat();
+      const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(results);
       const open = new Set(again);
-      for (const one of told) if (!open.has(one)) one.resolve(one.answer);
+      for (const one of results) if (!open.has(one)) one.resolve(one.answer);
       const [first] = again;
       if (first === undefined) return;
       if (first.answer.kind !== "failure" || first.answer.reason !== "out-of-order")
@@ -235,8 +235,8 @@ function saysMoved(answer: AppendAnswer): boolean {
 }
 
 /** The appends to send again. They all come after the last append that may have happened, and the first of them found no leader. */
-function toSendAgain<T extends { readonly answer: AppendAnswer }>(told: readonly T[]): readonly T[] {
-  const open = told.slice(told.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
+function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: readonly T[]): readonly T[] {
+  const open = results.slice(results.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
   const first = open.findIndex(({ answer }) => isUndone(answer));
   if (first === -1) return [];
   return open.slice(first).filter(({ answer }) => isUndone(answer) || answer.kind === "outcome");

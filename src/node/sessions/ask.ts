@@ -1,8 +1,7 @@
 import type { Outcome } from "../../core/log/outcome.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
-import type { ReaderPosition, SocketTerms } from "../../protocol/sessions/protocol.ts";
-import { positionAt } from "../../protocol/sessions/protocol.ts";
+import { positionAt, type ReaderPosition, type SocketTerms } from "../../protocol/sessions/protocol.ts";
 import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
@@ -78,7 +77,7 @@ export const retryMs = 50;
  * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the next heartbeat. Asks
  * again only if the request had no effect.
  */
-async function askPatiently<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
+async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
   const deadline = node.now() + patienceMs;
   for (;;) {
     const answer = await node.ask(request);
@@ -104,7 +103,7 @@ export async function openReader(
   const { log: name, from, credit } = wanted;
   const query = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-  const answer = answered(await askPatiently(node, asked), cluster);
+  const answer = answered(await askWithRetries(node, asked), cluster);
   const page = found(answer, name);
   assertWithin(from, page, name);
   const { ttlS, expiresAt } = page.state;
@@ -115,7 +114,7 @@ export async function openReader(
 /** Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's time. */
 async function renewAt(node: AskableNode, name: string, cluster: string): Promise<void> {
   const command = { kind: "renew", name, touch: true } as const;
-  const { outcome } = answered(await askPatiently(node, { kind: "command", command }), cluster);
+  const { outcome } = answered(await askWithRetries(node, { kind: "command", command }), cluster);
   if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, name);
 }
 

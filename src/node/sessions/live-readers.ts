@@ -14,17 +14,17 @@ import type { LiveReader } from "../reading/replica.ts";
 export class SessionReaders {
   readonly #fanOut: FanOut;
   readonly #permits: PermitPool;
-  readonly #home: ReaderHome;
+  readonly #session: ReaderSession;
   /** The running readers. The one that has waited longest comes first. */
   readonly #readers = new Map<number, SessionReader>();
   /** The readers that have not begun yet, and the credit that each has by now, bytes. */
   readonly #reserved = new Map<number, number>();
 
   /** `permits` bounds all readers at the node. */
-  constructor(fanOut: FanOut, permits: PermitPool, home: ReaderHome) {
+  constructor(fanOut: FanOut, permits: PermitPool, session: ReaderSession) {
     this.#permits = permits;
     this.#fanOut = fanOut;
-    this.#home = home;
+    this.#session = session;
   }
 
   saved(): readonly SavedReader[] {
@@ -66,10 +66,10 @@ export class SessionReaders {
       throw refused(`A session has at most ${sessionLimits.readers} live readers.`);
     if (!this.#mayHave(credit))
       throw refused(`The live readers of a session have at most ${sessionLimits.credit} bytes of credit.`);
-    if (!this.#permits.hasRoom(this.#home.tenant, 1))
+    if (!this.#permits.hasRoom(this.#session.tenant, 1))
       throw new Problem("too-many-requests", "The node accepts no more live readers of this tenant now.");
     this.#reserved.set(id, credit);
-    this.#permits.take(this.#home.tenant, 1);
+    this.#permits.take(this.#session.tenant, 1);
     try {
       return await open();
     } catch (error) {
@@ -80,17 +80,17 @@ export class SessionReaders {
 
   /** Ends a reservation, if the reader has one. */
   #release(id: number): void {
-    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#home.tenant, 1);
+    if (this.#reserved.delete(id)) this.#permits.giveBack(this.#session.tenant, 1);
   }
 
   /** Begins a reader, and returns its position. A reserved reader also has the credit that came meanwhile. */
   begin(id: number, found: ReaderPosition): ReaderPosition {
     const position = { ...found, credit: this.#reserved.get(id) ?? found.credit };
     this.#release(id);
-    const reader = new SessionReader(id, position, this.#home, this);
+    const reader = new SessionReader(id, position, this.#session, this);
     this.#change(() => {
       this.#readers.set(id, reader);
-      this.#permits.take(this.#home.tenant, 1);
+      this.#permits.take(this.#session.tenant, 1);
       this.#fanOut.join(reader);
     });
     return position;
@@ -102,7 +102,7 @@ export class SessionReaders {
     if (reader === undefined) return;
     this.#change(() => {
       this.#readers.delete(id);
-      this.#permits.giveBack(this.#home.tenant, 1);
+      this.#permits.giveBack(this.#session.tenant, 1);
       this.#fanOut.leave(reader);
     });
   }
@@ -137,7 +137,7 @@ export class SessionReaders {
 }
 
 /** What a reader needs from its session. */
-export interface ReaderHome {
+export interface ReaderSession {
   readonly tenant: string;
   readonly format: ReaderFormat;
   deliver(message: string | Uint8Array): void;
@@ -152,23 +152,23 @@ export class SessionReader implements LiveReader {
   /** The client's number for the reader. */
   readonly id: number;
   position: ReaderPosition;
-  readonly #home: ReaderHome;
+  readonly #session: ReaderSession;
   readonly #siblings: SessionReaders;
 
-  constructor(id: number, position: ReaderPosition, home: ReaderHome, siblings: SessionReaders) {
+  constructor(id: number, position: ReaderPosition, session: ReaderSession, siblings: SessionReaders) {
     this.id = id;
     this.position = position;
-    this.#home = home;
+    this.#session = session;
     this.#siblings = siblings;
   }
 
   get tenant(): string {
-    return this.#home.tenant;
+    return this.#session.tenant;
   }
 
   get credit(): number {
     const credit = Math.min(this.position.credit, this.#siblings.credit);
-    return credit > 0 && !this.#home.askForRoom() ? 0 : credit;
+    return credit > 0 && !this.#session.askForRoom() ? 0 : credit;
   }
 
   /** A reader that waits for room is dropped like a reader without credit, so its client can continue at another node. */
@@ -181,21 +181,21 @@ export class SessionReader implements LiveReader {
     const mayGoBack = this.position.awaitsSnapshot === true;
     softInvariant(position.next >= this.position.next || mayGoBack, "a reader went back");
     this.position = position;
-    this.#home.save();
+    this.#session.save();
   }
 
   send(page: Page): number {
-    const { message, bytes } = this.#home.format.records(this.id, page);
+    const { message, bytes } = this.#session.format.records(this.id, page);
     this.#siblings.served(this);
-    this.#home.deliver(message);
-    const caughtUp = caughtUpAfter(this.#home.format, page, this.position.catchUpTo);
-    if (caughtUp !== undefined) this.#home.deliver(caughtUp);
+    this.#session.deliver(message);
+    const caughtUp = caughtUpAfter(this.#session.format, page, this.position.catchUpTo);
+    if (caughtUp !== undefined) this.#session.deliver(caughtUp);
     return bytes;
   }
 
   end(why: ReaderEnd): void {
-    const message = this.#home.format.end(this.id, why, this.position);
-    if (message !== null) this.#home.deliver(message);
-    this.#home.ended(this, why);
+    const message = this.#session.format.end(this.id, why, this.position);
+    if (message !== null) this.#session.deliver(message);
+    this.#session.ended(this, why);
   }
 }

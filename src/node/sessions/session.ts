@@ -18,9 +18,9 @@ import {
   welcomeText,
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
-import type { ReaderEnd } from "../../protocol/sessions/protocol.ts";
 import {
   closeCodes,
+  type ReaderEnd,
   readerOf,
   type SessionState,
   type SocketTerms,
@@ -31,8 +31,8 @@ import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";
 import { type AskableNode, askedFor, openReader, type ShardNode } from "./ask.ts";
-import { type ReaderHome, type SessionReader, SessionReaders } from "./live-readers.ts";
-import type { UnreadRoom } from "./unread.ts";
+import { type ReaderSession, type SessionReader, SessionReaders } from "./live-readers.ts";
+import type { UnreadLimit } from "./unread.ts";
 
 /** A socket, as a session uses it. What is sent to a lost socket is lost. */
 export interface Wire {
@@ -50,8 +50,8 @@ export interface SessionNode extends ShardNode {
   /** Bounds the live readers of all of the node's sessions. */
   readonly readerPermits: PermitPool;
   /** Bounds the characters of the appends that all of its sessions have in flight. */
-  readonly room: PermitPool;
-  readonly unread: UnreadRoom;
+  readonly appendPermits: PermitPool;
+  readonly unread: UnreadLimit;
   /** As `RateLimiter.charge`. */
   charge(tenant: string, ms: number): void;
   /** Writes a line to the Worker's log. */
@@ -74,7 +74,7 @@ interface Answer {
  * come between the answers. Only its live readers outlive the memory of the object. Nothing else needs to, because an object
  * with work in progress keeps its memory.
  */
-export class Session implements ReaderHome {
+export class Session implements ReaderSession {
   /** The tenant towards whose limits the session counts. */
   readonly tenant: string;
   /** When the session's token expires, ms since the epoch. */
@@ -205,7 +205,7 @@ export class Session implements ReaderHome {
   async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
     const { prefix, traceparent } = this.#fixed;
     const beganAt = this.#node.now();
-    const { give, ...result } = await this.#begun(message, characters).catch((error: unknown): Answer => {
+    const { give, ...result } = await this.#serve(message, characters).catch((error: unknown): Answer => {
       const problem = error instanceof Problem ? error : internalProblem(error);
       const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
       return { outcome: problem.kind, give: this.#saying(said) };
@@ -224,7 +224,7 @@ export class Session implements ReaderHome {
     return () => this.deliver(text);
   }
 
-  async #begun(message: RequestMessage, characters: number): Promise<Answer> {
+  async #serve(message: RequestMessage, characters: number): Promise<Answer> {
     switch (message.kind) {
       case "append":
         return this.#append(message, characters);
@@ -240,15 +240,15 @@ export class Session implements ReaderHome {
   async #append(message: AppendMessage, characters: number): Promise<Answer> {
     const { grant, cluster } = this.#fixed;
     assertAllowed(grant, "append", message.log);
-    const { room } = this.#node;
-    if (!room.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
-    room.take(this.tenant, characters);
+    const { appendPermits } = this.#node;
+    if (!appendPermits.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
+    appendPermits.take(this.tenant, characters);
     try {
       const appended = await appendInOrder(this.#appends, message, cluster);
       const give = this.#saying({ kind: "appended", id: message.id, ...appendedJson(appended) });
       return { outcome: "appended", seq: appended.start, give };
     } finally {
-      room.giveBack(this.tenant, characters);
+      appendPermits.giveBack(this.tenant, characters);
     }
   }
 

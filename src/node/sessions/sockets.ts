@@ -14,7 +14,6 @@ import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
-import type { SocketHandler } from "../object/socket-handler.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
@@ -56,11 +55,11 @@ interface SocketDeps {
 }
 
 /** The sessions at one node, each with a socket that outlives the memory of the object (hibernation). */
-export class Sockets implements SocketHandler, SessionNode {
+export class Sockets implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
-  readonly room = new PermitPool(charactersMax);
+  readonly appendPermits = new PermitPool(charactersMax);
   readonly unread: Unread<WebSocket>;
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
@@ -116,10 +115,11 @@ export class Sockets implements SocketHandler, SessionNode {
     this.#deps.guard(run);
   }
 
+  /** Accepts a WebSocket (101), or answers why not. */
   open(request: Request): Response {
     const opening = decodeOpening(new URL(request.url).searchParams.get("opening") ?? "");
     const { replica } = this.#deps.node;
-    if (replica === null || replica.isOut) return new Response("no member", { status: 404 });
+    if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
     const { tenant = "" } = opening;
     const hasRoom = this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
     if (!hasRoom || !this.#spend(tenant, costMs.request, debtMsMax.socket))
@@ -156,6 +156,7 @@ export class Sockets implements SocketHandler, SessionNode {
     return this.#permits.heldBy(tenant);
   }
 
+  /** The socket was closed, or is lost. */
   gone(socket: WebSocket): void {
     this.#remove(socket);
     const tenant = this.#holders.get(socket);
@@ -165,8 +166,9 @@ export class Sockets implements SocketHandler, SessionNode {
     if (socket.readyState === WebSocket.CLOSING) socket.close(1000);
   }
 
+  /** Called after every event at the node. */
   settled(): void {
-    if (this.#sessions.size > 0 && (this.#deps.node.replica?.isOut ?? true)) this.#closeAll();
+    if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true)) this.#closeAll();
     this.#endExpired();
     this.fanOut.settled();
     this.#deps.node.followed(this.fanOut.hasReaders);

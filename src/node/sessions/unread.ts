@@ -11,10 +11,10 @@ export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 /** The memory that a waiting message takes in addition to its own bytes. */
 const messageBytes = 256;
 
-/** The pause between two looks at the sockets, ms. The runtime has no event for a buffer that drains. */
-const lookMs = 50;
+/** The pause between two polls of the sockets, ms. The runtime has no event for a buffer that drains. */
+const pollMs = 50;
 
-/** The most sockets of a tenant that resume after one look. Each costs the tenant time, even if no room is left for it. */
+/** The most sockets of a tenant that resume after one poll. Each costs the tenant time, even if no room is left for it. */
 const resumedMax = 256;
 
 /** A socket, as far as it is counted. */
@@ -26,10 +26,10 @@ type CountedSocket = Pick<WebSocket, "send"> &
 
 const bufferedIn = ({ bufferedAmount = 0 }: CountedSocket): number => bufferedAmount;
 
-/** What a session asks about the room of its tenant. */
-export type UnreadRoom = Omit<Unread<never>, "send">;
+/** What a session asks about the unread bytes of its tenant. */
+export type UnreadLimit = Omit<Unread<never>, "send">;
 
-/** The messages that waited in the buffer of a socket at the last look, and all that were sent since. */
+/** The messages that waited in the buffer of a socket at the last poll, and all that were sent since. */
 interface Backlog {
   readonly tenant: string;
   /** The bytes of each message, oldest first. */
@@ -51,7 +51,7 @@ export class Unread<Socket extends CountedSocket> {
   readonly #watched = new WeakSet<Socket>();
   /** What waits for room, by tenant, oldest first. A timer runs while a tenant is here. */
   readonly #waiting = new Map<string, Set<() => void>>();
-  #lookedAt = 0;
+  #polledAt = 0;
 
   /** `isReleased`: whether the runtime has dropped a closed socket, and its buffer with it. */
   constructor(host: Pick<Host, "now" | "after">, isReleased: (socket: Socket) => boolean) {
@@ -95,7 +95,7 @@ export class Unread<Socket extends CountedSocket> {
   /** Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever others hold. */
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
-    if (Math.abs(this.#host.now() - this.#lookedAt) >= lookMs) this.#look();
+    if (Math.abs(this.#host.now() - this.#polledAt) >= pollMs) this.#poll();
     return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom(tenant, spare + 1);
   }
 
@@ -108,17 +108,17 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * Gives back the room of the messages that have left the buffers. The `bufferedAmount` of a lost socket keeps its last value.
+   * Gives back the permits of the messages that have left the buffers. The `bufferedAmount` of a lost socket keeps its last value.
    * If the socket was lost before its client closed it, it gets an `error` event. Otherwise it gets no event, and only
    * `isReleased` shows the loss.
    */
-  #look(): void {
-    this.#lookedAt = this.#host.now();
+  #poll(): void {
+    this.#polledAt = this.#host.now();
     for (const socket of this.#backlogs.keys())
       this.#shrink(socket, this.#isReleased(socket) ? 0 : bufferedIn(socket));
   }
 
-  /** Gives back the room of a socket's oldest messages. `left`: the bytes that remain in its buffer. */
+  /** Gives back the permits of a socket's oldest messages. `left`: the bytes that remain in its buffer. */
   #shrink(socket: Socket, left: number): void {
     const backlog = this.#backlogs.get(socket);
     if (backlog === undefined) return;
@@ -135,7 +135,7 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   #resumeLater(tenant: string): void {
-    this.#host.after(lookMs, () => {
+    this.#host.after(pollMs, () => {
       const waiting = this.#waiting.get(tenant) ?? new Set();
       for (const resume of this.hasRoomForRecords(tenant) ? [...waiting].slice(0, resumedMax) : []) {
         waiting.delete(resume);

@@ -15,7 +15,7 @@ import { Load } from "../requests/load.ts";
 import type { Boot, Write } from "../storage/contract.ts";
 
 /** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
-const lookEveryTimeouts = 10;
+const checkEveryTimeouts = 10;
 /** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
 const retryPause = 1 / 10;
 /** How many indexes an abandoned node removes in one step. */
@@ -102,7 +102,6 @@ export class Bootstrapping {
     });
   }
 
-  /** The alarm fired. */
   alarm(): void {
     // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
     this.#addSources(this.#origin.members);
@@ -118,7 +117,7 @@ export class Bootstrapping {
   #pull(): void {
     if (this.state !== "pulling") return;
     const { electionTimeoutMs, heartbeatMs, appendBytesMax: bytesMax } = this.#options;
-    this.#host.wakeAt(this.#host.now() + lookEveryTimeouts * electionTimeoutMs);
+    this.#host.wakeAt(this.#host.now() + checkEveryTimeouts * electionTimeoutMs);
     const source = this.#sources[this.#misses % this.#sources.length];
     if (this.#isPulling || source === undefined) return;
     this.#isPulling = true;
@@ -190,7 +189,6 @@ export class Bootstrapping {
   }
 
   #abandon(): void {
-    if (this.state !== "pulling") return;
     const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
     this.state = "abandoned";
     this.#removeRows(hardState);

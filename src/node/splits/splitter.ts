@@ -17,7 +17,7 @@ import type { BackgroundTask } from "../tasks/task.ts";
 const clearedMax = 100;
 
 /** What the leader knows of a node of the new shard. Times are on the clock of consensus. */
-interface Contact {
+interface Target {
   readonly id: NodeId;
   isCalling: boolean;
   /** Its last answer. Null: the last call got none, or no call has ended yet. */
@@ -29,11 +29,11 @@ interface Contact {
   movedAt: number;
 }
 
-function unknownContact(id: NodeId, now: number): Contact {
+function newTarget(id: NodeId, now: number): Target {
   return { id, isCalling: false, answer: null, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
 }
 
-const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.state !== "pulling";
+const hasEnded = ({ answer }: Target): boolean => answer !== null && answer.state !== "pulling";
 
 /**
  * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at last deletes the logs
@@ -42,10 +42,10 @@ const hasEnded = ({ answer }: Contact): boolean => answer !== null && answer.sta
 export class Splitter implements BackgroundTask {
   readonly #deps: NodeDeps;
   /** The term, the split and the step that the fields below are for. */
-  #task = "";
-  #contacts: readonly Contact[] = [];
+  #stage = "";
+  #targets: readonly Target[] = [];
   /** The members that the new shard has added since its initialization, as far as answers have named them. */
-  #added: Contact[] = [];
+  #added: Target[] = [];
   #beganAt = 0;
   /** The last name that the clearing has looked at, and the entry that its next step waits for. */
   #clearedTo: string | null = null;
@@ -68,10 +68,10 @@ export class Splitter implements BackgroundTask {
     const { at, regions, steps, timestamp: since } = split;
     if (split !== this.#open) return { at, regions, since, step: "clearing", waitsFor: [] };
     const step = steps.split === NEVER ? "copying" : "bootstrapping";
-    const isDone = (one: Contact): boolean =>
+    const isDone = (one: Target): boolean =>
       step === "copying" ? this.#isReady(one) : this.#isBootstrapped(one);
-    const contacts = this.#task === this.#taskOf(split) ? this.#contacts : [];
-    return { at, regions, since, step, waitsFor: contacts.filter((one) => !isDone(one)).map(({ id }) => id) };
+    const targets = this.#stage === this.#stageOf(split) ? this.#targets : [];
+    return { at, regions, since, step, waitsFor: targets.filter((one) => !isDone(one)).map(({ id }) => id) };
   }
 
   get #open(): Split | null {
@@ -127,19 +127,19 @@ export class Splitter implements BackgroundTask {
     const isNew = this.#begin(split);
     if (split !== this.#open) this.#clear(split);
     else if (!this.#advance(split, role) && (isAlarm || isNew))
-      for (const contact of this.#toCall(split)) this.#call(split, contact);
+      for (const target of this.#toCall(split)) this.#call(split, target);
   }
 
-  #taskOf(split: Split): string {
+  #stageOf(split: Split): string {
     return `${this.#deps.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
   }
 
   /** Forgets what was known for an earlier term or step. False: it is still the same one. */
   #begin(split: Split): boolean {
-    if (this.#task === this.#taskOf(split)) return false;
+    if (this.#stage === this.#stageOf(split)) return false;
     const now = this.#deps.now();
-    this.#task = this.#taskOf(split);
-    this.#contacts = split.regions.map((_, at) => unknownContact(at + 1, now));
+    this.#stage = this.#stageOf(split);
+    this.#targets = split.regions.map((_, at) => newTarget(at + 1, now));
     this.#added = [];
     this.#beganAt = now;
     this.#clearedTo = null;
@@ -156,9 +156,9 @@ export class Splitter implements BackgroundTask {
   }
 
   #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
-    const contacts = this.#contacts;
+    const targets = this.#targets;
     if (split.steps.split !== NEVER)
-      return contacts.every((contact) => this.#isBootstrapped(contact)) ? "released" : null;
+      return targets.every((target) => this.#isBootstrapped(target)) ? "released" : null;
     // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
     if (!split.voters.includes(this.#deps.raft.state.id)) return "cancelled";
     // A faulty member is replaced only after the split, and it may never hold the plan.
@@ -167,29 +167,29 @@ export class Splitter implements BackgroundTask {
     // An entry of this term has replaced any such step.
     const needed = Math.max(split.steps.planned, termStart);
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
-    if (isKnown && contacts.every((contact) => this.#isReady(contact))) return "split";
+    if (isKnown && targets.every((target) => this.#isReady(target))) return "split";
     // A node that has all rows gets no more while the shard is idle, but it is not stuck.
     const times = isKnown
-      ? contacts.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
+      ? targets.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
       : [this.#beganAt];
     const isStuck = this.#deps.now() - Math.min(...times) > this.#deps.options.split.afterMs;
-    return isStuck || contacts.some(hasEnded) ? "cancelled" : null;
+    return isStuck || targets.some(hasEnded) ? "cancelled" : null;
   }
 
   /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
-  #isReady({ readyAt }: Contact): boolean {
+  #isReady({ readyAt }: Target): boolean {
     return this.#deps.now() - readyAt < this.#deps.options.electionTimeoutMs;
   }
 
   /** Whether a node needs no more rows: it is initialized, or its shard has replaced it. */
-  #isBootstrapped({ id, answer }: Contact): boolean {
+  #isBootstrapped({ id, answer }: Target): boolean {
     const isReplaced = this.#members.some((members) => !members.includes(id));
     return isReplaced || answer?.state === "initialized";
   }
 
   /** The members of the new shard: one list for each node whose last answer has named them. */
   get #members(): readonly (readonly NodeId[])[] {
-    return [...this.#contacts, ...this.#added].flatMap(({ answer }) =>
+    return [...this.#targets, ...this.#added].flatMap(({ answer }) =>
       answer?.members ? [answer.members] : [],
     );
   }
@@ -198,36 +198,36 @@ export class Splitter implements BackgroundTask {
    * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one knows that a first node was
    * replaced. Only a call before the step `split` sets up a node, so added ones are called only after it.
    */
-  #toCall({ steps, regions }: Split): readonly Contact[] {
-    if (steps.split === NEVER) return this.#contacts;
+  #toCall({ steps, regions }: Split): readonly Target[] {
+    if (steps.split === NEVER) return this.#targets;
     for (const id of this.#members.flat())
       if (id > regions.length && !this.#added.some((one) => one.id === id))
-        this.#added.push(unknownContact(id, this.#deps.now()));
-    return [...this.#contacts, ...this.#added];
+        this.#added.push(newTarget(id, this.#deps.now()));
+    return [...this.#targets, ...this.#added];
   }
 
-  #call(split: Split, contact: Contact): void {
-    if (contact.isCalling) return;
+  #call(split: Split, target: Target): void {
+    if (target.isCalling) return;
     const { host, enter, now, options } = this.#deps;
-    const request = this.#callFor(split, contact.id);
+    const request = this.#callFor(split, target.id);
     const { shard, id, region } = request.identity;
     const calledAt = now();
-    contact.isCalling = true;
+    target.isCalling = true;
     host.ask({ shard, id, region }, request, options.electionTimeoutMs, (answer) =>
       enter(() => {
-        contact.isCalling = false;
-        contact.answer = answer?.kind === "bootstrap" ? answer : null;
+        target.isCalling = false;
+        target.answer = answer?.kind === "bootstrap" ? answer : null;
         if (
-          contact.answer?.state === "initialized" &&
-          this.#contacts.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
+          target.answer?.state === "initialized" &&
+          this.#targets.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
         )
           // The new shard must replace a node that will never be initialized. If that is its first leader, nothing else wakes it.
           host.ask({ shard, id, region }, { kind: "read-index" }, options.electionTimeoutMs, () => {});
-        const upTo = contact.answer?.state === "pulling" ? contact.answer.upTo : 0;
-        if (upTo >= request.index) contact.readyAt = calledAt;
-        if (upTo <= contact.upTo) return;
-        contact.upTo = upTo;
-        contact.movedAt = now();
+        const upTo = target.answer?.state === "pulling" ? target.answer.upTo : 0;
+        if (upTo >= request.index) target.readyAt = calledAt;
+        if (upTo <= target.upTo) return;
+        target.upTo = upTo;
+        target.movedAt = now();
       }),
     );
   }

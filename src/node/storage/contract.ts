@@ -52,8 +52,8 @@ export interface Storage extends LogReader {
    * up to which they are checked.
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
-  /** What a row belongs to, even if it is damaged. Null: it belongs to no log, or is gone. */
-  ownerOf(index: Index): RowOwner | null;
+  /** The name of a row's log, even if the row is damaged. Null: it belongs to no log, or is gone. */
+  logNameOf(index: Index): string | null;
   /**
    * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
    * enough states and metadata are replaced.
@@ -74,7 +74,7 @@ export interface Storage extends LogReader {
   /** The newest incarnations of these names, deleted or not, with their ends. Names that no log ever had are left out. */
   heads(names: readonly string[], upTo: Index): readonly LogHead[];
   /** The newest incarnations of all names in a range, deleted or not, in code point order. */
-  holdings(range: NameRange): readonly Holding[];
+  usages(range: NameRange): readonly LogUsage[];
   /** Metadata entries of one log, in code point order of their keys. */
   listMetadata(range: MetadataRange): readonly MetadataEntry[];
   /** Like `listMetadata`, but only the keys, and also those of removed metadata entries. */
@@ -114,7 +114,7 @@ export interface Write extends Persist {
 }
 
 /** Batches of one log. Only their records at or after `from` count towards `recordsMax`. */
-export interface BatchRange extends Room {
+export interface BatchRange extends PageLimits {
   readonly log: LogId;
   /** The first batch is the one that holds this record. */
   readonly from: Seq;
@@ -138,8 +138,8 @@ export interface LogHead {
   readonly tail: Tail;
 }
 
-/** The newest incarnation of a name, with its metadata entries and forks, which take room too. */
-export interface Holding extends LogHead {
+/** The newest incarnation of a name, with its metadata entries and forks, which take space too. */
+export interface LogUsage extends LogHead {
   /** How many metadata keys have rows. A removed metadata entry keeps a row. */
   readonly metadataKeys: number;
   /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
@@ -155,12 +155,6 @@ export interface MetadataRange extends NameRange {
   readonly log: LogId;
   /** Called for each removed metadata entry whose row had to be read. */
   readonly onRemoved?: () => void;
-}
-
-/** What a row belongs to. */
-export interface RowOwner {
-  /** The name of its log. */
-  readonly name: string;
 }
 
 /**
@@ -188,12 +182,11 @@ export class StorageError extends Error {
 export const damagedRow = (index: Index): StorageError =>
   new StorageError("damaged", `entry ${index} is damaged`, index);
 
-/** Whether an error is a `StorageError` with this fault. */
 export const isFault = (error: unknown, fault: StorageFault): error is StorageError =>
   error instanceof StorageError && error.fault === fault;
 
 /** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
-export interface Room {
+export interface PageLimits {
   /** Stop once this many records are covered. */
   readonly recordsMax: number;
   /** Stop before the item that exceeds this many encoded bytes. */
@@ -205,7 +198,7 @@ export interface Room {
 /** The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than needed. */
 export function takeWithin<T>(
   items: Iterable<T>,
-  { recordsMax, bytesMax, mayBeEmpty = false }: Room,
+  { recordsMax, bytesMax, mayBeEmpty = false }: PageLimits,
   extentOf: (item: T) => { readonly records: number; readonly bytes: number },
 ): T[] {
   const taken: T[] = [];

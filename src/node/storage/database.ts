@@ -26,10 +26,6 @@ export interface Database {
   transactionSync<T>(body: () => T): T;
 }
 
-/** The first row of a query, by the names of its columns; null if there is none. */
-export const firstRow = <T>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
-  sql.exec<never>(query, ...bindings).toArray()[0] ?? null;
-
 /** The values of a query with one column. */
 export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
   Array.from(sql.exec(query, ...bindings).raw<[T]>(), ([value]) => value);
@@ -44,12 +40,12 @@ export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEG
 /** A row of ballast has at most this size, bytes. */
 const pieceBytesMax = 1_048_576;
 
-/** Whether the platform has refused a write, because the object or its account has no room. */
+/** Whether the platform has refused a write, because the object or its account has no space. */
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
 
 /**
- * Rows without meaning that hold room in a database. A full database can still remove rows. So a node can drop the ballast, and
- * then has room for an election and for trims. No other state depends on the ballast.
+ * Rows without meaning that hold space in a database. A full database can still remove rows. So a node can drop the ballast, and
+ * then has space for an election and for trims. No other state depends on the ballast.
  */
 export class Ballast {
   /** Whether the previous instance of this object ended because the database was full. */
@@ -70,15 +66,15 @@ export class Ballast {
     this.#sql.exec("DELETE FROM ballast");
   }
 
-  /** Writes a row that needs no room. Throws if the platform takes no write at all. */
+  /** Writes a row that needs no space. Throws if the platform takes no write at all. */
   touch(): void {
     this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
   }
 
-  /** Reserves `bytes`, a power of two, if the database has room for twice that much. Otherwise the ballast is dropped. */
+  /** Reserves `bytes`, a power of two, if the database has space for twice that much. Otherwise the ballast is dropped. */
   take(bytes: number): void {
     const piece = Math.min(bytes, pieceBytesMax);
-    // If an INSERT with SELECT finds no room, SQLite undoes only the statement. With VALUES it undoes the transaction, which
+    // If an INSERT with SELECT finds no space, SQLite undoes only the statement. With VALUES it undoes the transaction, which
     // ends the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
     this.drop();

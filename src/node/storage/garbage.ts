@@ -2,10 +2,10 @@ import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
-import type { CompactedRows, Milestone, StateChange } from "./sqlite-garbage.ts";
+import type { CompactedRows, ControlRow, StateChange } from "./sqlite-garbage.ts";
 
 /** What the steps of one `removeObsoleteRows` share. */
-interface Judgement {
+interface Pass {
   readonly rows: CompactedRows;
   /** As of the snapshot index. */
   readonly view: LogView;
@@ -24,51 +24,51 @@ interface Judgement {
  * - batches that are in segments;
  * - batches and segments that are trimmed or belong to deleted logs, unless a fork reads them;
  * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation continues there);
- * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are judged.
+ * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are visited.
  *
- * It judges the rows after `judgedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
- * all rows are judged.
+ * It visits the rows after `collectedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
+ * all rows are visited.
  */
 export function removeObsoleteRows(
   rows: CompactedRows,
   view: LogView,
-  judgedIndex: Index,
+  collectedIndex: Index,
   { index: upTo, readableIndex }: Pick<SnapshotMetadata, "index" | "readableIndex">,
   rowsMax: number,
 ): Index {
-  let room = rowsMax;
-  let judged = judgedIndex;
-  const judgement: Judgement = { rows, view, readableIndex, needed: new Map(), held: new Map() };
-  while (room > 0) {
-    const row = rows.next(judged, upTo);
-    if (judged < readableIndex && (row?.index ?? upTo) >= readableIndex) {
-      room -= removeStrays(rows, room);
-      if (room === 0) return judged;
+  let budget = rowsMax;
+  let visited = collectedIndex;
+  const pass: Pass = { rows, view, readableIndex, needed: new Map(), held: new Map() };
+  while (budget > 0) {
+    const row = rows.next(visited, upTo);
+    if (visited < readableIndex && (row?.index ?? upTo) >= readableIndex) {
+      budget -= removeOrphans(rows, budget);
+      if (budget === 0) return visited;
     }
     if (row === null) return upTo;
-    const removed = removeObsoleteBy(judgement, row, room);
-    // The row may have made more rows obsolete, so the next call judges it again.
-    if (removed >= room) return judged;
-    judged = row.index;
-    room -= removed + 1;
+    const removed = removeObsoleteBy(pass, row, budget);
+    // The row may have made more rows obsolete, so the next call visits it again.
+    if (removed >= budget) return visited;
+    visited = row.index;
+    budget -= removed + 1;
   }
-  return judged;
+  return visited;
 }
 
 /**
  * The chunks of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
  * early chunk has rows of an incarnation that later chunks do not mention.
  */
-function removeStrays(rows: CompactedRows, rowsMax: number): number {
+function removeOrphans(rows: CompactedRows, rowsMax: number): number {
   let removed = 0;
-  for (const incarnation of rows.strays(rowsMax))
+  for (const incarnation of rows.orphans(rowsMax))
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
   return removed;
 }
 
 /** Removes the rows that `row` made obsolete, up to `rowsMax` of them. */
-function removeObsoleteBy(judgement: Judgement, row: Milestone, rowsMax: number): number {
-  const { rows } = judgement;
+function removeObsoleteBy(pass: Pass, row: ControlRow, rowsMax: number): number {
+  const { rows } = pass;
   switch (row.kind) {
     case "noop":
       rows.remove(row.index);
@@ -76,12 +76,12 @@ function removeObsoleteBy(judgement: Judgement, row: Milestone, rowsMax: number)
     case "configuration":
       return removeOne(rows, rows.configurationBefore(row.index));
     case "create":
-      return removeEarlier(judgement, row.name, row.index, rowsMax);
+      return removeEarlier(pass, row.name, row.index, rowsMax);
     case "alter":
     case "trim":
     case "delete":
     case "archive":
-      return removeBeforeState(judgement, row, rowsMax);
+      return removeBeforeState(pass, row, rowsMax);
     case "metadata":
       return removeOne(rows, rows.metadataBefore(row.log, row.key, row.index));
   }
@@ -89,32 +89,32 @@ function removeObsoleteBy(judgement: Judgement, row: Milestone, rowsMax: number)
 
 /**
  * Removes the previous state, and also earlier incarnations and trimmed records. The sender of a snapshot may have removed the row
- * that began or trimmed this incarnation. Then this node never judged that row.
+ * that began or trimmed this incarnation. Then this node never visited that row.
  */
 function removeBeforeState(
-  judgement: Judgement,
+  pass: Pass,
   { kind, log, name, index, timestamp }: StateChange,
   rowsMax: number,
 ): number {
-  const { rows, view, readableIndex } = judgement;
+  const { rows, view, readableIndex } = pass;
   const before = rows.stateBefore(log, index);
   if (before !== null) rows.retire(before);
   let removed = before === null ? 0 : 1;
-  if (removed < rowsMax) removed += removeEarlier(judgement, name, log, rowsMax - removed);
-  if (kind === "archive" && removed < rowsMax) removed += removeArchived(judgement, log, rowsMax - removed);
+  if (removed < rowsMax) removed += removeEarlier(pass, name, log, rowsMax - removed);
+  if (kind === "archive" && removed < rowsMax) removed += removeArchived(pass, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
   const incarnation = view.incarnationOf(log);
   // The row of a segment may also hold the state. Then the row stays, although the segment's records are trimmed.
   const mayBeLeft = isTrimmed(incarnation) && (index <= readableIndex || incarnation.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
-  return removed + reap(judgement, log, timestamp, rowsMax - removed);
+  return removed + reap(pass, log, timestamp, rowsMax - removed);
 }
 
 /**
  * Removes the batches of a log that are in its segments. Their producers stay known: the records are still in the log, so a
  * retry must not store them again.
  */
-function removeArchived({ rows, view }: Judgement, log: LogId, rowsMax: number): number {
+function removeArchived({ rows, view }: Pass, log: LogId, rowsMax: number): number {
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;
   const { archived: until } = incarnation.state;
@@ -133,14 +133,14 @@ function removeOne(rows: CompactedRows, index: Index | null): number {
   return 1;
 }
 
-function removeEarlier(judgement: Judgement, name: string, index: Index, rowsMax: number): number {
-  const { rows, view } = judgement;
+function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number): number {
+  const { rows, view } = pass;
   let removed = 0;
   let incarnation = rows.incarnationBefore(name, index);
   while (incarnation !== null && removed < rowsMax) {
     // Reap the source first, while the incarnation's rows still name it. The incarnation counts as over even before its rows are removed.
     const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
-    if (source !== null) removed += reap(judgement, source, 0, rowsMax - removed);
+    if (source !== null) removed += reap(pass, source, 0, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
     incarnation = rows.incarnationBefore(name, index);
   }
@@ -148,20 +148,20 @@ function removeEarlier(judgement: Judgement, name: string, index: Index, rowsMax
 }
 
 /** Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been their last reader. */
-function reap(judgement: Judgement, log: LogId, now: number, rowsMax: number): number {
-  const { rows, view } = judgement;
+function reap(pass: Pass, log: LogId, now: number, rowsMax: number): number {
+  const { rows, view } = pass;
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;
-  const until = firstNeeded(log, view, judgement.needed);
+  const until = firstNeeded(log, view, pass.needed);
   const isOver = until === Number.POSITIVE_INFINITY;
   const producersBefore = isOver ? until : now - PRODUCER_MEMORY_MS;
-  const unread = { log, until, stateIndex: incarnation.index, producersBefore };
-  let removed = rows.removeBatches(unread, rowsMax);
-  if (removed < rowsMax) removed += rows.removeSegments(unread, rowsMax - removed);
+  const range = { log, until, stateIndex: incarnation.index, producersBefore };
+  let removed = rows.removeBatches(range, rowsMax);
+  if (removed < rowsMax) removed += rows.removeSegments(range, rowsMax - removed);
   if (isOver && removed < rowsMax) removed += rows.removeMetadata(log, rowsMax - removed);
   const source = incarnation.state.fork?.source ?? null;
   if (source === null || removed >= rowsMax) return removed;
   // Without this, each query about the source would look at all forks that it ever had.
-  if (isOver && !isHeld(log, view, judgement.held)) rows.detach(log);
-  return removed + reap(judgement, source, now, rowsMax - removed);
+  if (isOver && !isHeld(log, view, pass.held)) rows.detach(log);
+  return removed + reap(pass, source, now, rowsMax - removed);
 }

@@ -5,7 +5,7 @@ import { firstValue, type Sql } from "./database.ts";
  * The node's own state.
  *
  * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
- * - Rows up to `judged_index` were judged, and the rows that they made obsolete are removed.
+ * - Garbage collection has removed all rows that the rows up to `collected_index` made obsolete.
  * - `is_removed` is 1 once the node knows that it was removed.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
  * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad checksum anywhere.
@@ -21,7 +21,7 @@ const node = `
     snapshot_index INTEGER NOT NULL DEFAULT 0,
     snapshot_term INTEGER NOT NULL DEFAULT 0,
     readable_index INTEGER NOT NULL DEFAULT 0,
-    judged_index INTEGER NOT NULL DEFAULT 0,
+    collected_index INTEGER NOT NULL DEFAULT 0,
     sleep_term INTEGER,
     sleep_leader INTEGER,
     sleep_index INTEGER,
@@ -96,7 +96,7 @@ const entries = `
 
 /**
  * The record up to which a log's batches are gone or have lost their records. The last batch of each producer stays without
- * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or room.
+ * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or space.
  * `producer_bytes` is what these rows count as in a quota.
  */
 const emptied =

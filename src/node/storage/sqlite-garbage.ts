@@ -29,13 +29,13 @@ export interface StateChange {
 }
 
 /** A compacted row that is not a plain append. */
-export type Milestone =
+export type ControlRow =
   | StateChange
   | { readonly kind: "noop" | "configuration"; readonly index: Index }
   | { readonly kind: "metadata"; readonly index: Index; readonly log: LogId; readonly key: string };
 
 /** Batches of one incarnation that can't be read any more, or are read from segments. */
-interface Unread {
+interface ObsoleteRange {
   readonly log: LogId;
   /** The batches that end at or before this record; infinite: all. */
   readonly until: number;
@@ -46,7 +46,7 @@ interface Unread {
 }
 
 /** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
-const isUnread = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNotMetadata} AND idx <= ?4`;
+const isObsolete = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNotMetadata} AND idx <= ?4`;
 
 /** SQLite has no infinite integer. */
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
@@ -73,11 +73,11 @@ export class CompactedRows {
     this.#upTo = upTo;
   }
 
-  /** The first milestone in (after, upTo]. */
-  next(after: Index, upTo: Index): Milestone | null {
+  /** The first control row in (after, upTo]. */
+  next(after: Index, upTo: Index): ControlRow | null {
     const first = `WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ? ORDER BY idx LIMIT 1`;
     const header = readHeader(this.#sql, first, after, upTo);
-    return header && ({ ...header, index: header.idx } as Milestone);
+    return header && ({ ...header, index: header.idx } as ControlRow);
   }
 
   configurationBefore(index: Index): Index | null {
@@ -105,7 +105,7 @@ export class CompactedRows {
   }
 
   /** At most `max` incarnations that have rows, but no row with a state. The query uses an index, and reads one row for each incarnation. */
-  strays(max: number): readonly LogId[] {
+  orphans(max: number): readonly LogId[] {
     const query = `
       WITH RECURSIVE incarnations (log) AS (
         SELECT min(log) FROM entries WHERE log IS NOT NULL
@@ -169,36 +169,33 @@ export class CompactedRows {
   }
 
   /** Removes batches, oldest first. A producer's last batch loses only its records. */
-  removeBatches(unread: Unread, rowsMax: number): number {
+  removeBatches(range: ObsoleteRange, rowsMax: number): number {
     this.#producerGrowth = 0;
-    let removed = this.#deleteOld(unread, rowsMax);
-    if (removed < rowsMax) removed += this.#reduceNext(unread, rowsMax - removed);
+    let removed = this.#deleteOld(range, rowsMax);
+    if (removed < rowsMax) removed += this.#reduceNext(range, rowsMax - removed);
     const grow = "UPDATE emptied SET producer_bytes = producer_bytes + ? WHERE log = ?";
-    if (this.#producerGrowth !== 0) this.#sql.exec(grow, this.#producerGrowth, unread.log);
+    if (this.#producerGrowth !== 0) this.#sql.exec(grow, this.#producerGrowth, range.log);
     return removed;
   }
 
   /** The oldest batches come first, because the times of a log never go back. */
-  #deleteOld({ log, until, producersBefore }: Unread, rowsMax: number): number {
-    return this.#delete(
-      `timestamp < ?5 AND idx IN (
-         SELECT idx FROM entries WHERE ${isUnread} AND name IS NULL ORDER BY start ${limitTo(1)})`,
-      rowsMax,
-      ...[log, bounded(until), this.#upTo, bounded(producersBefore)],
-    );
+  #deleteOld({ log, until, producersBefore }: ObsoleteRange, rowsMax: number): number {
+    const where = `timestamp < ?5 AND idx IN (
+         SELECT idx FROM entries WHERE ${isObsolete} AND name IS NULL ORDER BY start ${limitTo(1)})`;
+    return this.#delete(where, rowsMax, log, bounded(until), this.#upTo, bounded(producersBefore));
   }
 
   /**
    * Removes the next batches that have records. A producer's last batch stays without them, so that a retry is recognized.
    * It continues where the last call ended, because there may be millions of earlier rows without records.
    */
-  #reduceNext({ log, until }: Unread, rowsMax: number): number {
+  #reduceNext({ log, until }: ObsoleteRange, rowsMax: number): number {
     const query = `
       SELECT ${headerColumns}, EXISTS (
         SELECT 1 FROM entries AS later
         WHERE later.log = it.log AND later.producer = it.producer AND +later.idx > it.idx AND later.idx <= ?4
           AND (later.producer_epoch, later.producer_seq) > (it.producer_epoch, it.producer_seq))
-      FROM entries AS it WHERE ${isUnread} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`;
+      FROM entries AS it WHERE ${isObsolete} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`;
     const found = rowsOf(
       this.#sql,
       query,
@@ -228,32 +225,20 @@ export class CompactedRows {
 
   /** Rewrites a producer's batch without its records. Only the newest of a producer's rows without records is needed. */
   #keepProducer(header: Header, id: string): void {
-    const {
-      idx,
-      term,
-      log,
-      start,
-      count,
-      bytes,
-      timestamp,
-      producer_epoch: epoch,
-      producer_seq: seq,
-    } = header;
+    const { idx, term, log, start, count, bytes, timestamp } = header;
+    const producer = { id, epoch: header.producer_epoch, seq: header.producer_seq };
     const isOlder = `log = ? AND producer = ? AND (producer_epoch, producer_seq) < (?, ?) AND swept = ${EMPTIED}`;
-    this.#deleteWhere(isOlder, log, id, epoch, seq);
-    const [producer, records] = [{ id, epoch, seq }, new Uint8Array(0)];
+    this.#deleteWhere(isOlder, log, id, producer.epoch, producer.seq);
+    const records = new Uint8Array(0);
     const left = encodeLogEntry({ kind: PLAIN, log, start, count, bytes, timestamp, producer, records });
     const { data, checksum } = createEntry(idx, term, "command", left);
     updateRow(this.#sql, header, { checksum, swept: EMPTIED }, data);
     this.#producerGrowth += producerBytes(id);
   }
 
-  removeSegments({ log, until, stateIndex }: Unread, rowsMax: number): number {
-    return this.#delete(
-      "log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until",
-      rowsMax,
-      ...[log, bounded(until), this.#upTo, stateIndex],
-    );
+  removeSegments({ log, until, stateIndex }: ObsoleteRange, rowsMax: number): number {
+    const where = "log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until";
+    return this.#delete(where, rowsMax, log, bounded(until), this.#upTo, stateIndex);
   }
 
   #delete(where: string, rowsMax: number, ...bindings: readonly SqlValue[]): number {
@@ -278,10 +263,10 @@ const readEmptied = (sql: Sql, log: LogId): number =>
 /** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
 const logsMax = 1_000;
 
-/** As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `judgedIndex` have no obsolete records left. */
-export function readObsoleteBytes(sql: Sql, view: LogView, judgedIndex: Index, upTo: Index): number {
+/** As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `collectedIndex` have no obsolete records left. */
+export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index, upTo: Index): number {
   const query = `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ? LIMIT ${logsMax}`;
-  return column<LogId>(sql, query, judgedIndex, upTo).reduce(
+  return column<LogId>(sql, query, collectedIndex, upTo).reduce(
     (sum, log) => sum + obsoleteBytesOf(sql, view, log),
     0,
   );

@@ -38,17 +38,14 @@ export interface Header {
 /** Values for some columns of a header. */
 export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 
-/** The columns of a `Header` but `state`, which is a blob. */
-const scalars = [
-  ...["idx", "term", "kind", "checksum", "log", "start", "count", "bytes", "timestamp", "name", "key"],
-  ...["producer", "producer_epoch", "producer_seq", "source", "until", "swept"],
-  ...["frees", "obsolete", "removes"],
-] as readonly Exclude<keyof Header, "state">[];
-
 /** The columns that `toHeader` needs, in its order. */
-export const headerColumns = [...scalars, "state", "header_checksum"].join(", ");
+export const headerColumns =
+  "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
+  "producer_seq, source, until, swept, frees, obsolete, removes, state, header_checksum";
 
-/** How many these are. */
+/** The columns of a `Header` but `state`, which is a blob. */
+const scalars = headerColumns.split(", ").slice(0, -2) as readonly Exclude<keyof Header, "state">[];
+
 export const headerLength = scalars.length + 2;
 
 /** All checksums share this buffer: a new buffer costs more than the checksum. */

@@ -1,7 +1,7 @@
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
 import type { HardState, Index, NodeId, SleepState, SnapshotMetadata } from "../../core/raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
-import { firstRow, type Sql } from "./database.ts";
+import type { Sql } from "./database.ts";
 import {
   checksumOfValues,
   hasIntactHeader,
@@ -31,7 +31,7 @@ interface NodeColumns {
   readonly snapshot_index: Index;
   readonly snapshot_term: number;
   readonly readable_index: Index;
-  readonly judged_index: Index;
+  readonly collected_index: Index;
   readonly step_sum: number;
   readonly is_removed: number;
 }
@@ -51,13 +51,13 @@ export function insertNode(sql: Sql, identity: Identity): void {
 }
 
 function readUnchecked(sql: Sql): NodeRow {
-  const row = firstRow<NodeRow>(sql, "SELECT * FROM node");
-  if (row === null) throw damaged("the node has a schema and no identity");
+  const [row]: NodeRow[] = sql.exec<never>("SELECT * FROM node").toArray();
+  if (row === undefined) throw damaged("the node has a schema and no identity");
   return row;
 }
 
 /** The node's own row. Throws `StorageError` if it is damaged. */
-export const readNode = (sql: Sql): NodeColumns => checked(readUnchecked(sql));
+export const readNode = (sql: Sql): NodeRow => checked(readUnchecked(sql));
 
 function checked(row: NodeRow): NodeRow {
   if (checksumOf(row) !== row.checksum) throw damaged("the row with the node's term and vote is damaged");
@@ -66,7 +66,7 @@ function checked(row: NodeRow): NodeRow {
 
 /** Changes the node's own row. The row is checked first, so that the new checksum hides no damage. */
 export function updateNode(sql: Sql, changes: Partial<NodeColumns>): void {
-  const checksum = checksumOf({ ...checked(readUnchecked(sql)), ...changes });
+  const checksum = checksumOf({ ...readNode(sql), ...changes });
   const assignments = Object.keys(changes).map((name) => `${name} = ?`);
   sql.exec(`UPDATE node SET ${assignments}, checksum = ?`, ...Object.values(changes), checksum);
 }
@@ -95,7 +95,7 @@ export function updateSnapshot(sql: Sql, { index, term, readableIndex }: Snapsho
 export function readBoot(sql: Sql): Boot {
   const row = readUnchecked(sql);
   const { phase, current_term: currentTerm, voted_for: votedFor, sleep_hints: hints } = row;
-  const identity = parseJson<Identity>(row.identity, "the identity");
+  const identity = parseIdentity(row.identity);
   const hardState: HardState = { currentTerm, votedFor, ...(row.is_removed === 1 && { isRemoved: true }) };
   const snapshot = { index: row.snapshot_index, term: row.snapshot_term, readableIndex: row.readable_index };
   const { lastIndex, lastTerm } = readEnd(sql, snapshot);
@@ -124,11 +124,11 @@ function sleepStateInForce(row: NodeRow, lastIndex: Index): SleepState | null {
   return row.sleep_absent ? { ...sleep, absent: row.sleep_absent.split(",").map(Number) } : sleep;
 }
 
-function parseJson<T>(json: string, what: string): T {
+function parseIdentity(json: string): Identity {
   try {
     return JSON.parse(json);
   } catch (cause) {
-    throw new StorageError("damaged", `${what} is not JSON`, null, { cause });
+    throw new StorageError("damaged", "the identity is not JSON", null, { cause });
   }
 }
 

@@ -4,8 +4,8 @@ import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts
 import type { Entry, Index } from "../../core/raft/types.ts";
 import {
   type BatchRange,
-  type Holding,
   type LogHead,
+  type LogUsage,
   type MetadataRange,
   type NameRange,
   recordsFrom,
@@ -97,12 +97,8 @@ export class SqliteReads {
   }
 
   hasSegments(): boolean {
-    return (
-      firstValue(
-        this.sql,
-        "SELECT 1 FROM entries INDEXED BY entries_by_segment WHERE until IS NOT NULL LIMIT 1",
-      ) !== null
-    );
+    const query = "SELECT 1 FROM entries INDEXED BY entries_by_segment WHERE until IS NOT NULL LIMIT 1";
+    return firstValue(this.sql, query) !== null;
   }
 
   names({ prefix, after, limit, upTo }: NameRange): readonly string[] {
@@ -141,7 +137,7 @@ export class SqliteReads {
   }
 
   /** To count metadata entries, the query steps from key to key, past their older versions. */
-  holdings({ prefix, after, limit, upTo }: NameRange): readonly Holding[] {
+  usages({ prefix, after, limit, upTo }: NameRange): readonly LogUsage[] {
     const query = `
       SELECT name,
         (WITH RECURSIVE keys (found) AS (

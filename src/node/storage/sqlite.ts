@@ -5,8 +5,8 @@ import type { Identity } from "../../core/raft/configuration.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import { type Boot, type RowOwner, type Storage, StorageError, type Write } from "./contract.ts";
-import { type Database, firstRow } from "./database.ts";
+import { type Boot, type Storage, StorageError, type Write } from "./contract.ts";
+import { type Database, firstValue } from "./database.ts";
 import { removeObsoleteRows } from "./garbage.ts";
 import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
@@ -141,12 +141,12 @@ export class SqliteStorage extends SqliteReads implements Storage {
       const {
         snapshot_index: index,
         readable_index: readableIndex,
-        judged_index: before,
+        collected_index: before,
       } = readNode(this.sql);
       const rows = new CompactedRows(this.sql, index);
-      const judged = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
-      if (judged > before) updateNode(this.sql, { judged_index: judged });
-      return judged === index;
+      const visited = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      if (visited > before) updateNode(this.sql, { collected_index: visited });
+      return visited === index;
     });
   }
 
@@ -158,12 +158,11 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /** This decodes nothing, because the data may be damaged. */
-  ownerOf(index: Index): RowOwner | null {
+  logNameOf(index: Index): string | null {
     const query = `
-      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1) AS name
+      SELECT (SELECT name FROM entries WHERE log = it.log AND name IS NOT NULL ORDER BY idx DESC LIMIT 1)
       FROM entries AS it WHERE idx = ?`;
-    const row = firstRow<RowOwner | { name: null }>(this.sql, query, index);
-    return row?.name === null ? null : row;
+    return firstValue<string>(this.sql, query, index);
   }
 
   term(index: Index): Term | null {
@@ -191,7 +190,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   obsoleteBytes(upTo: Index): number {
-    return readObsoleteBytes(this.sql, this.view(upTo), readNode(this.sql).judged_index, upTo);
+    return readObsoleteBytes(this.sql, this.view(upTo), readNode(this.sql).collected_index, upTo);
   }
 }
 

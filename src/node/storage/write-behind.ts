@@ -44,7 +44,7 @@ export class WriteBehind implements Storage {
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly collectGarbage: Storage["collectGarbage"] = (...args) => this.#current.collectGarbage(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);
-  readonly ownerOf: Storage["ownerOf"] = (...args) => this.#current.ownerOf(...args);
+  readonly logNameOf: Storage["logNameOf"] = (...args) => this.#current.logNameOf(...args);
   readonly lastFreeing: Storage["lastFreeing"] = (...args) => this.#current.lastFreeing(...args);
   readonly obsoleteBytes: Storage["obsoleteBytes"] = (...args) => this.#current.obsoleteBytes(...args);
   readonly view: Storage["view"] = (...args) => this.#current.view(...args);
@@ -52,7 +52,7 @@ export class WriteBehind implements Storage {
   readonly hasSegments: Storage["hasSegments"] = () => this.#current.hasSegments();
   readonly names: Storage["names"] = (...args) => this.#current.names(...args);
   readonly forkNames: Storage["forkNames"] = (...args) => this.#current.forkNames(...args);
-  readonly holdings: Storage["holdings"] = (...args) => this.#current.holdings(...args);
+  readonly usages: Storage["usages"] = (...args) => this.#current.usages(...args);
   readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
   readonly listMetadata: Storage["listMetadata"] = (...args) => this.#current.listMetadata(...args);
   readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);

@@ -3,15 +3,15 @@ import type { Index } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
 /** How many logs are checked in turn in one step. */
-const turnsMax = 100;
+const logsMax = 100;
 /** How many logs are checked in turn in the first step after a sleep. */
-const turnsAfterSleep = 8;
+const logsAfterSleep = 8;
 
 interface ScanStep {
   /** Logs that are checked out of turn, because they have changed. */
   readonly changed: readonly Incarnation[];
   /** How many logs are checked in turn. */
-  readonly turns: number;
+  readonly limit: number;
 }
 
 /**
@@ -42,9 +42,9 @@ export class LogScan {
     const after = this.#hasSlept ? this.#scannedTo : null;
     this.#hasSlept = false;
     this.#scannedTo = upTo;
-    if (after === null || upTo - after > turnsMax) return { changed: [], turns: turnsMax };
+    if (after === null || upTo - after > logsMax) return { changed: [], limit: logsMax };
     const view = this.#storage.view(upTo);
     const changed = this.#storage.touched(after, upTo).flatMap((log) => presentIncarnation(log, view) ?? []);
-    return { changed, turns: turnsAfterSleep };
+    return { changed, limit: logsAfterSleep };
   }
 }

@@ -4,8 +4,8 @@ import type { Index } from "../../core/raft/types.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
-/** Delay before another try, if the dispatcher could not be told, ms. */
-const againMs = 1_000;
+/** Delay before another try, if the dispatcher could not be notified, ms. */
+const retryMs = 1_000;
 
 /** After this time without an answer, a notification counts as lost, ms. */
 const lostAfterMs = 10_000;
@@ -13,9 +13,9 @@ const lostAfterMs = 10_000;
 /** The most names in a notification. With more names, the notification says that any log may have changed. */
 const namesMax = 1_000;
 
-/** If a look for subscriptions skips more deleted ones than this, the next look is delayed: no tenant pays for this work. */
+/** If a check for subscriptions skips more deleted ones than this, the next check is delayed: no tenant pays for this work. */
 const removedMax = 100;
-const lookPauseMs = 10_000;
+const checkPauseMs = 10_000;
 
 interface Hints {
   /** Whether the dispatcher has heard of all changes. */
@@ -41,14 +41,14 @@ export class Notifier implements BackgroundTask {
   /** The term in which this node leads; 0: it does not lead. */
   #term = 0;
   /** Whether there are subscriptions; null: not known yet. */
-  #isWatched: boolean | null = null;
-  /** Once this index is committed, look whether there are subscriptions. */
-  #lookIndex: Index | null = null;
+  #hasSubscriptions: boolean | null = null;
+  /** Once this index is committed, check whether there are subscriptions. */
+  #checkIndex: Index | null = null;
   /** The earliest time to check whether the last subscription is gone, ms since the epoch. */
-  #looksAt = 0;
-  #isTelling = false;
-  /** When to tell again, or to check whether the last notification was lost, ms since the epoch. */
-  #againAt: number | null = null;
+  #checkAt = 0;
+  #isInFlight = false;
+  /** When to retry, or to check whether the last notification was lost, ms since the epoch. */
+  #retryAt: number | null = null;
 
   /** The dispatcher's answer, or its absence, causes a cycle. */
   constructor({ raft, host, splits, enter }: NodeDeps, hints: Hints) {
@@ -69,21 +69,21 @@ export class Notifier implements BackgroundTask {
 
   /** If this node dies while it notifies the dispatcher, the other nodes must be awake to do that instead. */
   get isBusy(): boolean {
-    return this.#isTelling || this.alarmAt !== null;
+    return this.#isInFlight || this.alarmAt !== null;
   }
 
   get alarmAt(): number | null {
-    return this.#term === 0 ? null : this.#againAt;
+    return this.#term === 0 ? null : this.#retryAt;
   }
 
   /** A metadata entry was appended at `index`: once committed, it may be the first subscription, or remove the last. */
   metadataChanged(index: Index, isRemoval: boolean): void {
-    // If the look after a removal is still to come, this metadata entry may be the only subscription.
-    if (isRemoval || this.#isWatched !== true || this.#lookIndex !== null) this.#lookIndex = index;
+    // If the check after a removal is still to come, this metadata entry may be the only subscription.
+    if (isRemoval || this.#hasSubscriptions !== true || this.#checkIndex !== null) this.#checkIndex = index;
   }
 
-  /** The log of the subscriptions was created at `index`. A later shard then looks again whether it is watched. */
-  marked(index: Index): void {
+  /** The log of the subscriptions was created at `index`. A later shard then checks again for subscriptions. */
+  logCreated(index: Index): void {
     if (!this.#isFirstShard) this.#begin(this.#term, index);
   }
 
@@ -94,28 +94,29 @@ export class Notifier implements BackgroundTask {
       return;
     }
     if (term !== this.#term) this.#begin(term, lastIndex);
-    if (commitIndex === this.#heard || this.#isTelling || this.#isTooSoon()) return;
-    this.#lookForWatchers(commitIndex);
-    if (this.#isWatched === true) this.#tell(commitIndex);
-    else if (this.#isWatched === false) this.#done(commitIndex);
+    if (commitIndex === this.#heard || this.#isInFlight || this.#isTooSoon()) return;
+    this.#checkSubscriptions(commitIndex);
+    if (this.#hasSubscriptions === true) this.#notify(commitIndex);
+    else if (this.#hasSubscriptions === false) this.#done(commitIndex);
   }
 
   /** A new leader learns how much of its log is committed only when an entry of its own term is committed. */
   #begin(term: number, lastIndex: Index): void {
     this.#term = term;
     this.#heard = null;
-    this.#isWatched = null;
-    this.#lookIndex = lastIndex;
-    this.#againAt = null;
+    this.#hasSubscriptions = null;
+    this.#checkIndex = lastIndex;
+    this.#retryAt = null;
   }
 
   #isTooSoon(): boolean {
-    return this.#againAt !== null && this.#host.now() < this.#againAt;
+    return this.#retryAt !== null && this.#host.now() < this.#retryAt;
   }
 
-  /** Looks for a subscription. Until `#lookIndex` is committed, finding none proves nothing. */
-  #lookForWatchers(commitIndex: Index): void {
-    if (this.#lookIndex === null || (this.#isWatched === true && this.#host.now() < this.#looksAt)) return;
+  /** Looks for a subscription. Until `#checkIndex` is committed, finding none proves nothing. */
+  #checkSubscriptions(commitIndex: Index): void {
+    if (this.#checkIndex === null || (this.#hasSubscriptions === true && this.#host.now() < this.#checkAt))
+      return;
     const { storage } = this.#host;
     const incarnation = storage.view(commitIndex).incarnation(SUBSCRIPTIONS_LOG);
     const range = { prefix: SUBSCRIPTION_PREFIX, after: null, limit: 1, upTo: commitIndex };
@@ -124,39 +125,39 @@ export class Notifier implements BackgroundTask {
       incarnation !== null &&
       (!this.#isFirstShard ||
         storage.listMetadata({ ...range, log: incarnation.id, onRemoved: () => removed++ }).length > 0);
-    if (removed > removedMax) this.#looksAt = this.#host.now() + lookPauseMs;
-    const isFinal = commitIndex >= this.#lookIndex;
-    if (isThere || isFinal) this.#isWatched = isThere;
-    if (isFinal) this.#lookIndex = null;
+    if (removed > removedMax) this.#checkAt = this.#host.now() + checkPauseMs;
+    const isFinal = commitIndex >= this.#checkIndex;
+    if (isThere || isFinal) this.#hasSubscriptions = isThere;
+    if (isFinal) this.#checkIndex = null;
   }
 
-  #tell(commitIndex: Index): void {
+  #notify(commitIndex: Index): void {
     const names = this.#heard === null ? null : this.#namesAfter(this.#heard, commitIndex);
     if (names?.length === 0) {
       this.#done(commitIndex);
       return;
     }
     const term = this.#term;
-    this.#isTelling = true;
-    this.#againAt = this.#host.now() + lostAfterMs;
+    this.#isInFlight = true;
+    this.#retryAt = this.#host.now() + lostAfterMs;
     this.#host.tell(names, (isHeard) => {
-      this.#isTelling = false;
+      this.#isInFlight = false;
       // A new term begins from scratch.
       if (term === this.#term) {
         if (isHeard) this.#done(commitIndex);
         else {
-          this.#againAt = this.#host.now() + againMs;
-          this.#host.wakeAt(this.#againAt);
+          this.#retryAt = this.#host.now() + retryMs;
+          this.#host.wakeAt(this.#retryAt);
         }
       }
       this.#answered();
     });
   }
 
-  /** Nothing up to here needs to be told. */
+  /** Nothing up to here needs a notification. */
   #done(commitIndex: Index): void {
     this.#heard = commitIndex;
-    this.#againAt = null;
+    this.#retryAt = null;
   }
 
   /** The names of the logs that entries in (heard, commitIndex] changed, without internal logs. Null: there are too many. */

@@ -1,12 +1,12 @@
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { NodeId, Options } from "../../core/raft/types.ts";
-import type { HandOver } from "../../protocol/transport/status.ts";
+import type { LeadershipTransfer } from "../../protocol/transport/status.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 import { Writers } from "./writers.ts";
 
-/** The most entries that a successor may lack. A hand-over waits while it catches up. */
+/** The most entries that a successor may lack. A leadership transfer waits while it catches up. */
 const lagMax = 64;
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
@@ -17,8 +17,8 @@ export class Placement implements BackgroundTask {
   #writers: Writers;
   /** The term that `#writers` counts in. */
   #term: number;
-  /** The last hand-over that this node began since its object started. */
-  handedOver: HandOver | null = null;
+  /** The last leadership transfer that this node began since its object started. */
+  lastTransfer: LeadershipTransfer | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -43,17 +43,17 @@ export class Placement implements BackgroundTask {
     const now = this.#deps.now();
     const { role, sleepState } = this.#deps.raft.state;
     if (role.name !== "leader" || sleepState !== null) return;
-    const to = this.#ofTerm(now).carrier(now);
+    const to = this.#ofTerm(now).winner(now);
     if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, now)) return;
-    if (this.handOver(to, "writers") !== "begun") return;
-    // If the hand-over fails, it is not tried again at once.
+    if (this.transfer(to, "writers") !== "begun") return;
+    // If the leadership transfer fails, it is not tried again at once.
     this.#writers = new Writers(this.#deps.options.writers, now);
   }
 
-  /** Begins to hand over. Whether leadership moves shows in the state of consensus. */
-  handOver(to: NodeId, cause: HandOver["cause"]): ReturnType<Raft["transfer"]> {
+  /** Begins a transfer. Whether leadership moves shows in the state of consensus. */
+  transfer(to: NodeId, cause: LeadershipTransfer["cause"]): ReturnType<Raft["transfer"]> {
     const begun = this.#deps.raft.transfer(to, this.#deps.now());
-    if (begun === "begun") this.handedOver = { to, cause, at: this.#deps.host.now() };
+    if (begun === "begun") this.lastTransfer = { to, cause, at: this.#deps.host.now() };
     return begun;
   }
 
@@ -62,7 +62,7 @@ export class Placement implements BackgroundTask {
     return this.#deps.raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }
 
-  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other hand-over is in progress. */
+  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other leadership transfer is in progress. */
   #isReady(to: NodeId, now: number): boolean {
     const { role, lastIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;

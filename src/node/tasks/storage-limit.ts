@@ -14,10 +14,10 @@ import type { BackgroundTask } from "./task.ts";
 
 /** The reserve's share of the storage. */
 const reserveShare = 0.25;
-/** The largest reserve, bytes. It has room for entries in flight, and for entries that free storage. */
+/** The largest reserve, bytes. It has space for entries in flight, and for entries that free storage. */
 const reserveBytesMax = 268_435_456;
 
-/** Once a leader has freed this much, its exhausted peers may have room again, bytes. */
+/** Once a leader has freed this much, its exhausted peers may have space again, bytes. */
 const reliefBytes = 131_072;
 
 interface Hints {
@@ -26,7 +26,7 @@ interface Hints {
 }
 
 /**
- * Decides at the leader whether the members have room for an entry. Among the members that keep up, the fullest one counts: no
+ * Decides at the leader whether the members have space for an entry. Among the members that keep up, the fullest one counts: no
  * member may get so full that it can't write an entry that frees storage.
  */
 export class StorageLimit implements BackgroundTask {
@@ -36,7 +36,7 @@ export class StorageLimit implements BackgroundTask {
   readonly highWaterMark: number;
   readonly #raft: Raft;
   readonly #reserveBytes: number;
-  readonly #lastResort: LastResort | null;
+  readonly #keeper: BallastKeeper | null;
   /**
    * Peers whose last report said that they are exhausted. The sizes of peers are forgotten in a sleep, but this set must be kept,
    * because these peers have no reserve.
@@ -44,7 +44,7 @@ export class StorageLimit implements BackgroundTask {
   readonly #exhausted: Set<NodeId>;
   /** The bytes that this node has freed since its last sleep, while peers were exhausted. */
   #freedBytes = 0;
-  /** Whether the last batch or new log was refused for lack of room. */
+  /** Whether the last batch or new log was refused for lack of space. */
   #isFull = false;
 
   constructor({ raft, storage, host: { ballast }, options }: NodeDeps, hints: Hints) {
@@ -52,13 +52,13 @@ export class StorageLimit implements BackgroundTask {
     this.#raft = raft;
     this.#reserveBytes = Math.min(options.storageBytesMax * reserveShare, reserveBytesMax);
     this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
-    this.#lastResort = ballast && new LastResort(ballast, this.#reserveBytes);
+    this.#keeper = ballast && new BallastKeeper(ballast, this.#reserveBytes);
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
   }
 
-  /** Whether the platform has no more room for this node, whatever its size. */
+  /** Whether the platform has no more space for this node, whatever its size. */
   get isExhausted(): boolean {
-    return this.#lastResort?.isInUse === true;
+    return this.#keeper?.isInUse === true;
   }
 
   /** The size that this node reports, bytes. An exhausted node counts as full. */
@@ -66,19 +66,19 @@ export class StorageLimit implements BackgroundTask {
     return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
-  /** Called after each cycle's writes. An exhausted node also calls it before a cycle, because there may be room again. */
+  /** Called after each cycle's writes. An exhausted node also calls it before a cycle, because there may be space again. */
   review(now: number): void {
     const before = this.gauge.bytes;
     this.gauge.review();
     this.#freedBytes += Math.max(0, before - this.gauge.bytes);
-    if (this.#lastResort?.review(this.gauge.bytes, now) !== true) return;
+    if (this.#keeper?.review(this.gauge.bytes, now) !== true) return;
     this.gauge.removed();
     this.gauge.review();
   }
 
   /** Called with each alarm. */
   alarm(): void {
-    if (this.#raft.state.leader === null) this.#lastResort?.leaderless();
+    if (this.#raft.state.leader === null) this.#keeper?.leaderless();
   }
 
   /** Notes the size that a peer reports. */
@@ -100,9 +100,9 @@ export class StorageLimit implements BackgroundTask {
     return this.highWaterMark + 1;
   }
 
-  /** Whether there is room for an entry of `bytes`. `logs` are the logs before the entry. */
+  /** Whether there is space for an entry of `bytes`. `logs` are the logs before the entry. */
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
-    if (makesRoom(entry)) return true;
+    if (freesSpace(entry)) return true;
     const after = this.#usedBytes + bytes;
     // A consumer's position, a fencing token or a close replaces an older row, which is removed soon.
     if (after > this.#limit && !isGrowth(entry, logs))
@@ -121,7 +121,7 @@ export class StorageLimit implements BackgroundTask {
     return this.bytes > this.highWaterMark - this.#reserveBytes;
   }
 
-  /** The size at which records are refused. A full storage stays full until it has room for more than one batch. */
+  /** The size at which records are refused. A full storage stays full until it has space for more than one batch. */
   get #limit(): number {
     return this.highWaterMark - (this.#isFull ? this.#reserveBytes / 8 : 0);
   }
@@ -139,7 +139,7 @@ export class StorageLimit implements BackgroundTask {
   }
 }
 
-function makesRoom(entry: LogEntry): boolean {
+function freesSpace(entry: LogEntry): boolean {
   return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
 }
 
@@ -197,23 +197,23 @@ const ballastShare = 1 / 8;
 /** The smallest ballast, bytes. */
 const ballastBytesMin = 131_072;
 /** Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be 1 MiB. */
-const batchRoomBytes = 2_097_152;
+const batchSpaceBytes = 2_097_152;
 /** The largest ballast, bytes: as much as a leader can have in flight. */
 const ballastBytesMax = 16_777_216;
 
-/** How often a node without ballast checks whether the platform has room again, ms. */
+/** How often a node without ballast checks whether the platform has space again, ms. */
 const retryMs = 60_000;
 
 /**
- * Keeps a node working if the platform has no more room before the node reaches its own limit. The node then drops its ballast,
+ * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then drops its ballast,
  * and counts as full until it can write the ballast again.
  */
-class LastResort {
+class BallastKeeper {
   readonly #ballast: Ballast;
   readonly #bytesMax: number;
   /** The size of the ballast. Null: it was dropped. */
   #held: number | null;
-  /** When the platform last had no room, and the size of the data then. Null: never in this instance. */
+  /** When the platform last had no space, and the size of the data then. Null: never in this instance. */
   #refused: { readonly at: number; readonly dataBytes: number } | null = null;
   #mustWait: boolean;
 
@@ -231,7 +231,7 @@ class LastResort {
   }
 
   /**
-   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may need that room to
+   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may need that space to
    * vote.
    */
   leaderless(): void {
@@ -245,7 +245,7 @@ class LastResort {
     this.#mustWait = false;
     const enough = Math.max(
       ballastBytesMin,
-      Math.min(batchRoomBytes, 2 * dataBytes),
+      Math.min(batchSpaceBytes, 2 * dataBytes),
       dataBytes * ballastShare,
     );
     const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));

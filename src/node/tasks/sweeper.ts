@@ -51,8 +51,12 @@ export class Sweeper implements BackgroundTask {
     const now = this.#deps.now();
     if (role.name !== "leader" || sleepState !== null || now < this.#dueAt) return;
     this.#dueAt = now + intervalMs;
-    if (this.#lastIndex >= this.#passEnd) this.#begin(lastIndex);
-    const { changed, turns: logsMax } = this.#scan.next(lastIndex);
+    if (this.#lastIndex >= this.#passEnd) {
+      // Later changes wait for the next pass, so that busy logs do not delay quiet ones.
+      this.#lastIndex = toIndex(0);
+      this.#passEnd = lastIndex;
+    }
+    const { changed, limit: logsMax } = this.#scan.next(lastIndex);
     const page = storage.swept(this.#lastIndex, logsMax, lastIndex);
     // An entry of one log changes nothing for the others.
     const view = storage.view(lastIndex);
@@ -66,11 +70,5 @@ export class Sweeper implements BackgroundTask {
       this.#lastIndex = log.index;
     }
     if (page.length < logsMax) this.#lastIndex = this.#passEnd;
-  }
-
-  /** Begins a pass. Later changes wait for the next pass, so that busy logs do not delay quiet ones. */
-  #begin(lastIndex: Index): void {
-    this.#lastIndex = toIndex(0);
-    this.#passEnd = lastIndex;
   }
 }

@@ -14,8 +14,8 @@ export class Writers {
   #counts: Counts = new Map();
   /** Appends of the window before. */
   #lastCounts: Counts = new Map();
-  /** The member that carried the last windows. `#streak`: how many in a row. */
-  #carrier: NodeId | null = null;
+  /** The member that won the last windows. `#streak`: how many in a row. */
+  #winner: NodeId | null = null;
   #streak = 0;
 
   constructor(options: WriterOptions, now: number) {
@@ -30,11 +30,11 @@ export class Writers {
     this.#counts.set(near, (this.#counts.get(near) ?? 0) + 1);
   }
 
-  /** The member that has carried enough windows in a row; null: none, or it is too early to tell. */
-  carrier(now: number): NodeId | null {
+  /** The member that has won enough windows in a row; null: none, or it is too early to tell. */
+  winner(now: number): NodeId | null {
     this.#endWindows(now);
     const { windows, coolDownMs } = this.#options;
-    return this.#streak >= windows && now - this.#since >= coolDownMs ? this.#carrier : null;
+    return this.#streak >= windows && now - this.#since >= coolDownMs ? this.#winner : null;
   }
 
   /** The share of a member in the last whole window's appends, 0 to 1. */
@@ -53,14 +53,14 @@ export class Writers {
   }
 
   #endWindow(): void {
-    const carrier = this.#carrierOf(this.#counts);
-    this.#streak = carrier === this.#carrier ? this.#streak + 1 : 1;
-    this.#carrier = carrier;
+    const winner = this.#winnerOf(this.#counts);
+    this.#streak = winner === this.#winner ? this.#streak + 1 : 1;
+    this.#winner = winner;
     this.#lastCounts = this.#counts;
     this.#counts = new Map();
   }
 
-  #carrierOf(counts: Counts): NodeId | null {
+  #winnerOf(counts: Counts): NodeId | null {
     const total = totalOf(counts);
     if (total < this.#options.appendsMin) return null;
     return Array.from(counts).find(([, count]) => count > this.#options.share * total)?.[0] ?? null;

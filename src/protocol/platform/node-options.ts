@@ -137,9 +137,9 @@ function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
     rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
     segmentBytes,
     blockBytes: Math.min(segmentBytes, blockBytesMax),
-    lookMs: 1_000,
+    scanMs: 1_000,
     retryMs: 10_000,
-    patrolMs: 60_000,
+    orphanScanMs: 60_000,
   };
 }
 
@@ -174,11 +174,11 @@ export interface ArchiveOptions {
   /** The approximate size of the records in one block, bytes. */
   readonly blockBytes: number;
   /** How often a leader checks some logs for old records, ms. */
-  readonly lookMs: number;
+  readonly scanMs: number;
   /** How long to wait after the archive has failed, ms. */
   readonly retryMs: number;
   /** How often a page of object names is scanned for orphans, ms. */
-  readonly patrolMs: number;
+  readonly orphanScanMs: number;
 }
 
 /** When leadership should move to the writers. */

@@ -26,8 +26,8 @@ export interface Status {
   readonly load: LoadStatus;
   /** Whether this node, while it leads, hands over to the member where most appends enter. */
   readonly followsWriters: boolean;
-  /** The last hand-over that this node began since its object started. */
-  readonly handedOver: HandOver | null;
+  /** The last leadership transfer that this node began since its object started. */
+  readonly lastTransfer: LeadershipTransfer | null;
   readonly format: number;
   readonly clock: number;
   readonly asleep: boolean;
@@ -83,7 +83,7 @@ export interface PeerStatus {
 }
 
 /** A transfer of leadership that has begun. It may have failed. */
-export interface HandOver {
+export interface LeadershipTransfer {
   readonly to: NodeId;
   readonly cause: "writers" | "request";
   /** Ms since the epoch, on the old leader's clock. */

@@ -7,7 +7,7 @@ import { DurableObject } from "cloudflare:workers";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../../client/timberline.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import type { NodeEnv } from "../../node/object/durable-object.ts";
+import type { NodeEnv } from "../../node/timberline-node.ts";
 import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";

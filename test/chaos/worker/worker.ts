@@ -1,5 +1,5 @@
 import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
-import type { NodeEnv } from "../../../src/node/object/durable-object.ts";
+import type { NodeEnv } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { locations, type Region } from "../../../src/routing/regions.ts";

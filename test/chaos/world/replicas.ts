@@ -6,7 +6,7 @@ export function readReplicas(directory: string, shard = "0"): readonly Replica[]
   return useDatabases(directory, shard, (database, node) => {
     // The nodes of a new shard pull from different replicas, which may have removed different obsolete rows.
     const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
-    const row = database.prepare(`SELECT max(judged_index, ${pulled}) AS judged FROM node`).get();
+    const row = database.prepare(`SELECT max(collected_index, ${pulled}) AS judged FROM node`).get();
     const { judged } = row as { readonly judged: number };
     const rows = database.prepare(
       "SELECT idx, term, kind, log, start, count, checksum, hex(data) AS data FROM entries ORDER BY idx",

@@ -65,7 +65,7 @@ export class Scene implements SessionNode {
     stallMs: 5_000,
   });
   readonly readerPermits = new PermitPool(100);
-  readonly room = new PermitPool(8_388_608);
+  readonly appendPermits = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;
   readonly lastCall = { ms: 0 };

@@ -16,7 +16,7 @@ export class Station implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
   readonly readerPermits = new PermitPool(100);
-  readonly room = new PermitPool(8_388_608);
+  readonly appendPermits = new PermitPool(8_388_608);
   readonly unread: Unread<FakeBuffer>;
   readonly wire = new FakeWire();
   readonly #session: Session;

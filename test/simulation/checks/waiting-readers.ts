@@ -62,7 +62,7 @@ export class WaitingReaders {
     }
   }
 
-  /** For as long as a hand-over may take: meanwhile the leader takes no append. */
+  /** For as long as a leadership transfer may take: meanwhile the leader takes no append. */
   #pause(): void {
     const { scheduler, plan } = this.#ground.world;
     let isOver = false;

@@ -1,5 +1,5 @@
 import type { NodeId, SleepState } from "../../../src/core/raft/types.ts";
-import type { HandOver, Status } from "../../../src/protocol/transport/status.ts";
+import type { LeadershipTransfer, Status } from "../../../src/protocol/transport/status.ts";
 import type { Disk } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
 import { require } from "./finding.ts";
@@ -27,7 +27,7 @@ export class Watch {
   readonly #id: NodeId;
   readonly #disk: Disk;
   readonly #world: World;
-  #handedOver: HandOver | null = null;
+  #lastTransfer: LeadershipTransfer | null = null;
 
   constructor(id: NodeId, disk: Disk, world: World) {
     this.#id = id;
@@ -58,7 +58,7 @@ export class Watch {
       scheduler.now,
       () => `n${this.#id} ${role} term ${currentTerm} commit ${commitIndex} last ${lastIndex}`,
     );
-    if (status.handedOver !== this.#handedOver) this.#sawHandOver(status.handedOver);
+    if (status.lastTransfer !== this.#lastTransfer) this.#sawTransfer(status.lastTransfer);
     this.#requireDriven(status);
     const event = oracle.stepped(this.#id, status);
     if (event === "elected") this.onElected();
@@ -75,9 +75,9 @@ export class Watch {
       `node ${this.#id} is awake without an alarm or a timer`);
   }
 
-  #sawHandOver(handedOver: HandOver | null): void {
-    this.#handedOver = handedOver;
-    if (handedOver?.cause === "writers")
+  #sawTransfer(lastTransfer: LeadershipTransfer | null): void {
+    this.#lastTransfer = lastTransfer;
+    if (lastTransfer?.cause === "writers")
       this.#world.coverage.count("reached: the leader followed the writers");
   }
 }

@@ -51,7 +51,7 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: "archived rows stay",
     file: "src/node/storage/garbage.ts",
-    original: "removed += removeArchived(judgement, log, rowsMax - removed);",
+    original: "removed += removeArchived(pass, log, rowsMax - removed);",
     fault: "removed += 0;",
   },
   {
@@ -70,13 +70,13 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: "a trimmed segment stays",
     file: "src/node/storage/garbage.ts",
-    original: "removed += rows.removeSegments(unread, rowsMax - removed);",
+    original: "removed += rows.removeSegments(range, rowsMax - removed);",
     fault: "removed += 0;",
   },
   {
     name: "what a leader leaves behind in the archive stays",
     file: "src/node/archive/reclaimer.ts",
-    original: "if (now >= this.#patrolAt) {",
+    original: "if (now >= this.#orphanScanAt) {",
     fault: "if (now < 0) {",
   },
 ];

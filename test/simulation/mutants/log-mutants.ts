@@ -154,14 +154,14 @@ export const logMutants: readonly Mutant[] = [
     name: "what a snapshot left without a state stays",
     suits: ({ nodes, options }) => nodes > 1 && options.trailingEntries <= 3 && options.appendBytesMax === 1,
     file: "src/node/storage/garbage.ts",
-    original: "      room -= removeStrays(rows, room);\n",
+    original: "      budget -= removeOrphans(rows, budget);\n",
     fault: "",
   },
   {
     name: "a fork that is over frees nothing",
     suits: hasForks,
     file: "src/node/storage/garbage.ts",
-    original: "return removed + reap(judgement, source, now, rowsMax - removed);",
+    original: "return removed + reap(pass, source, now, rowsMax - removed);",
     fault: "return removed;",
   },
   {
@@ -267,8 +267,8 @@ export const logMutants: readonly Mutant[] = [
     name: "a full leader refuses what makes room",
     suits: (plan) => isLively(plan) && plan.clients.fillers > 0,
     file: "src/node/tasks/storage-limit.ts",
-    original: "if (makesRoom(entry)) return true;",
-    fault: "if (makesRoom(entry)) return !this.#isFull;",
+    original: "if (freesSpace(entry)) return true;",
+    fault: "if (freesSpace(entry)) return !this.#isFull;",
   },
   {
     name: "a trimmed batch keeps its records for its producer",

@@ -21,8 +21,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: pulled rows may be uncommitted",
     file: "src/node/reading/replica.ts",
-    original: "this.#splits.pulled(query, upTo)",
-    fault: "this.#splits.pulled(query, this.#raft.state.lastIndex)",
+    original: "this.#deps.splits.pulled(query, upTo)",
+    fault: "this.#deps.splits.pulled(query, this.#deps.raft.state.lastIndex)",
     seed: 146,
   },
   {
@@ -42,8 +42,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: the rows are released once most new nodes are initialized",
     file: splitter,
-    original: "contacts.every((contact) => this.#isBootstrapped(contact))",
-    fault: 'contacts.filter(({ answer }) => answer?.state === "initialized").length > contacts.length / 2',
+    original: "targets.every((target) => this.#isBootstrapped(target))",
+    fault: 'targets.filter(({ answer }) => answer?.state === "initialized").length > targets.length / 2',
     seed: 2,
   },
   {
@@ -98,7 +98,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: waiting reads are not woken",
     file: "src/node/requests/waiting.ts",
-    original: "this.#deps.splits.changeIn(told, commitIndex)",
+    original: "this.#deps.splits.changeIn(notified, commitIndex)",
     fault: "false",
     seed: 86,
   },

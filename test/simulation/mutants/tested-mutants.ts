@@ -68,7 +68,7 @@ export const testedMutants: readonly TestedMutant[] = [
     name: "split: the old leader calls no added member",
     file: "src/node/splits/splitter.ts",
     original: "of this.#toCall(split)",
-    fault: "of this.#contacts",
+    fault: "of this.#targets",
     tests: "test/routing/lost-nodes.test.ts",
     named: "only an added node knows",
   },

@@ -15,11 +15,10 @@ import {
 import type {
   BatchRange,
   Boot,
-  Holding,
   LogHead,
+  LogUsage,
   MetadataRange,
   NameRange,
-  RowOwner,
   Storage,
 } from "../../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
@@ -290,8 +289,8 @@ export class Disk implements Storage {
     this.#inner.markDamaged(reason);
   }
 
-  ownerOf(index: Index): RowOwner | null {
-    return this.#inner.ownerOf(index);
+  logNameOf(index: Index): string | null {
+    return this.#inner.logNameOf(index);
   }
 
   keys(range: MetadataRange): readonly string[] {
@@ -330,8 +329,8 @@ export class Disk implements Storage {
     return this.#inner.forkNames(source, limit, upTo);
   }
 
-  holdings(range: NameRange): readonly Holding[] {
-    return this.#inner.holdings(range);
+  usages(range: NameRange): readonly LogUsage[] {
+    return this.#inner.usages(range);
   }
 
   heads(names: readonly string[], upTo: Index): readonly LogHead[] {

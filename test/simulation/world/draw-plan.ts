@@ -140,9 +140,9 @@ function withArchive(plan: Plan, random: Random): Plan {
     rule: { afterBytes, afterAgeMs },
     segmentBytes: random.pick([1, 50, 50, 200]),
     blockBytes: random.pick([1, 50, 1_000]),
-    lookMs: electionTimeoutMs * random.pick([0, 1, 5]),
+    scanMs: electionTimeoutMs * random.pick([0, 1, 5]),
     retryMs: electionTimeoutMs,
-    patrolMs: electionTimeoutMs * random.between(1, 5),
+    orphanScanMs: electionTimeoutMs * random.between(1, 5),
   };
   const faults = { loss: rate(0.3), lostAnswer: rate(0.3), doubling: rate(0.3), slow: rate(0.5) };
   const timeoutMs = electionTimeoutMs * random.pick([0.5, 3, 20]);
@@ -204,7 +204,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     },
     archive: {
       rule: { afterBytes: null, afterAgeMs: null },
-      ...{ segmentBytes: 1, blockBytes: 1, lookMs: 0, retryMs: 0, patrolMs: 0 },
+      ...{ segmentBytes: 1, blockBytes: 1, scanMs: 0, retryMs: 0, orphanScanMs: 0 },
     },
   };
 }

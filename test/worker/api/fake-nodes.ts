@@ -136,7 +136,7 @@ export class FakeNodes implements Nodes {
       load: { requests: 1, readers: 2, queuedBytes: 3, uncommittedBytes: 4 },
       ...{
         followsWriters: true,
-        handedOver: isLeader ? { to: identity.id, cause: "request", at: this.clock } : null,
+        lastTransfer: isLeader ? { to: identity.id, cause: "request", at: this.clock } : null,
       },
       ...{ ...indexed, lastTerm: 1, snapshotIndex: 0 },
     };

@@ -38,7 +38,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const { statuses, leader } = shown.seen;
   const limit = reports.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
   assertBootstrapped(reports);
-  const transfers = statuses.flatMap(({ handedOver }) => handedOver ?? []);
+  const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
   return {

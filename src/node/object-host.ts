@@ -1,8 +1,8 @@
-import { clusterNameOf } from "../../core/log/slot.ts";
-import type { Message } from "../../core/raft/messages.ts";
-import type { RaftTrace } from "../../core/raft/trace.ts";
-import type { NodeId } from "../../core/raft/types.ts";
-import type { Alarm } from "../../protocol/platform/alarm.ts";
+import { clusterNameOf } from "../core/log/slot.ts";
+import type { Message } from "../core/raft/messages.ts";
+import type { RaftTrace } from "../core/raft/trace.ts";
+import type { NodeId } from "../core/raft/types.ts";
+import type { Alarm } from "../protocol/platform/alarm.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -10,22 +10,21 @@ import {
   linkTo,
   type NodeLink,
   sendMessages,
-} from "../../protocol/transport/calls.ts";
-import { NotificationLink } from "../../protocol/transport/dispatcher.ts";
-import type { NodeCall } from "../../protocol/transport/request-codec.ts";
-import type { Answer, NodeAddress, Request } from "../../protocol/transport/requests.ts";
-import { Clock, Deadlines } from "../../protocol/transport/time.ts";
-import { TransportError } from "../../protocol/transport/transport-error.ts";
-import { Bucket } from "../archive/bucket.ts";
-import type { Host } from "../host.ts";
-import type { ObjectCounters } from "../measures.ts";
-import type { Node } from "../node.ts";
-import type { Storage } from "../storage/contract.ts";
-import type { Ballast } from "../storage/database.ts";
+} from "../protocol/transport/calls.ts";
+import { NotificationLink } from "../protocol/transport/dispatcher.ts";
+import type { NodeCall } from "../protocol/transport/request-codec.ts";
+import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import { Clock, Deadlines } from "../protocol/transport/time.ts";
+import { TransportError } from "../protocol/transport/transport-error.ts";
+import { Bucket } from "./archive/bucket.ts";
+import type { Host } from "./host.ts";
+import type { ObjectCounters } from "./measures.ts";
+import type { Node } from "./node.ts";
+import type { Storage } from "./storage/contract.ts";
+import type { Ballast } from "./storage/database.ts";
 
 /** What the host needs from its object. */
-export interface ObjectDeps {
-  readonly storage: Storage;
+export interface ObjectDeps extends Pick<Host, "storage" | "trace"> {
   readonly ballast: Ballast;
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
@@ -38,8 +37,6 @@ export interface ObjectDeps {
   /** How long a peer may take to answer messages, ms. */
   readonly messageTimeoutMs: number;
   node(): Node;
-  /** Receives the events of consensus; null: the trace is off. */
-  readonly trace: RaftTrace | null;
   /** Runs an input from outside. If it throws, the object is dropped. */
   guard(run: () => void): void;
 }
