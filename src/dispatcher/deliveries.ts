@@ -17,7 +17,7 @@ import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Backend } from "../routing/subscription-store.ts";
 import type { Keyring } from "./keyring.ts";
 import { type ChangedLogs, type KnownSubscription, unionOf } from "./known.ts";
-import type { Registry, RegistryParts } from "./registry.ts";
+import type { DispatcherHost, Registry } from "./registry.ts";
 import type { StreamLookup } from "./stream-lookup.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
 
@@ -40,26 +40,26 @@ const callsPerHostMax = 4;
 const callsPerTenantMax = 3;
 
 /** What deliveries and operations work with. Each of the two has its own quotas, and charges its lookups to them. */
-export interface WorkParts {
+export interface WorkDeps {
   readonly backend: Backend;
   readonly streams: StreamLookup;
   readonly keys: Keyring;
   readonly limiter: RateLimiter;
-  readonly around: RegistryParts;
+  readonly host: DispatcherHost;
 }
 
 /** Looks for work, wakes the subscriptions that have some, and delivers the wakes. The replicated state says what is due. */
 export class Deliveries {
   readonly #registry: Registry;
-  readonly #parts: WorkParts;
+  readonly #deps: WorkDeps;
   /** The bounds of the calls in flight: each call adds its own. */
   readonly #calls = new Set<Bound>();
   /** Subscriptions that wait for a call to end, in their order. */
   readonly #queue = new Set<KnownSubscription>();
 
-  constructor(registry: Registry, parts: WorkParts) {
+  constructor(registry: Registry, deps: WorkDeps) {
     this.#registry = registry;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -68,12 +68,12 @@ export class Deliveries {
    * subscriptions.
    */
   async settle(known: KnownSubscription): Promise<void> {
-    const now = this.#parts.around.now();
+    const now = this.#deps.host.now();
     // An attempt past its time limit is lost. If its result still comes, it is checked like any late result.
     if (known.deliveringUntil !== null && known.deliveringUntil <= now) known.deliveringUntil = null;
     // No wake is issued before the webhook can be called, because its lease would begin too early.
     if (this.mustQueue(known)) return;
-    if (!this.#registry.isTurnTaken(known)) return this.#deliverAfter(this.#look(known), known);
+    if (!this.#registry.isLocked(known)) return this.#deliverAfter(this.#look(known), known);
     known.hasLateLook = true;
     this.#registry.arm(known);
     const look = this.#look(known).finally(() => {
@@ -96,16 +96,16 @@ export class Deliveries {
   async #look(known: KnownSubscription): Promise<void> {
     let notified: ChangedLogs = new Set();
     try {
-      const isLooked = { now: false };
+      let isChecked = false;
       await this.#registry.change(known.id, async (subscription, now) => {
         // A wake may have expired just now, or another step was faster. Then there is more to check.
         notified = unionOf(notified, known.takeNotifications());
-        isLooked.now = subscription.wake === null && !isHeldBack(subscription, now);
-        if (!isLooked.now || !(await this.#mayHaveWork(subscription, notified))) return subscription;
-        const look = await this.#parts.streams.look(subscription, notified);
+        isChecked = subscription.wake === null && !isHeldBack(subscription, now);
+        if (!isChecked || !(await this.#mayHaveWork(subscription, notified))) return subscription;
+        const look = await this.#deps.streams.look(subscription, notified);
         return looked(subscription, look, newWakeId(), now);
       });
-      if (isLooked.now) notified = new Set();
+      if (isChecked) notified = new Set();
     } finally {
       known.addNotifications(notified);
     }
@@ -117,13 +117,13 @@ export class Deliveries {
    */
   async #mayHaveWork(subscription: Subscription, notified: ChangedLogs): Promise<boolean> {
     if (notified === "all" || (subscription.lacksRoom && notified.size > 0)) return true;
-    return notified.size > 0 && this.#parts.streams.havePending(subscription, notified);
+    return notified.size > 0 && this.#deps.streams.havePending(subscription, notified);
   }
 
   /** Starts a delivery if one is due. Nothing waits for it: it may take long, and its result is another step. */
   #deliver(known: KnownSubscription): void {
     const { subscription } = known.stored;
-    const now = this.#parts.around.now();
+    const now = this.#deps.host.now();
     if (known.deliveringUntil !== null || !isToDeliver(subscription, now)) return;
     if (this.mustQueue(known)) return;
     const until = now + deliveryMsMax;
@@ -155,8 +155,8 @@ export class Deliveries {
       this.#queue.delete(known);
       known.isQueued = false;
       this.#registry.arm(known);
-      const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#parts.around.now();
-      if (isDue && this.#parts.limiter.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
+      const isDue = (known.nextAt() ?? Number.POSITIVE_INFINITY) <= this.#deps.host.now();
+      if (isDue && this.#deps.limiter.waitMs(known.tenant) === 0 && this.#registry.find(known.id) === known)
         return;
     }
   }
@@ -182,17 +182,17 @@ export class Deliveries {
   }
 
   async #send(subscription: Subscription): Promise<DeliveryResult> {
-    const { backend, keys } = this.#parts;
+    const { backend, keys } = this.#deps;
     if (subscription.configuration.type === "pull-wake") return appendWakeEvent(backend, subscription);
-    const now = this.#parts.around.now();
+    const now = this.#deps.host.now();
     const token = await mintToken(subscription, keys.secret());
     return callWebhook(subscription, token, await keys.signing(), now);
   }
 
   #postpone(known: KnownSubscription, error: unknown): void {
     console.error(`the subscription ${known.id} must wait:`, error);
-    const { around } = this.#parts;
-    around.arm(around.now() + againMs);
+    const { host } = this.#deps;
+    host.arm(host.now() + againMs);
   }
 }
 
@@ -230,8 +230,8 @@ async function appendWakeEvent(backend: Backend, subscription: Subscription): Pr
   const value = new TextEncoder().encode(JSON.stringify(event));
   const records = encodeRecords([{ format: "json", headers: [], value }]);
   const producer = { id: `wake:${incarnation}`, epoch: generation, seq: 0 };
-  const parts = { producer, contentType: "application/json" };
-  const command = appendCommand(configuration.wakeStream, { count: 1, records }, parts);
+  const fields = { producer, contentType: "application/json" };
+  const command = appendCommand(configuration.wakeStream, { count: 1, records }, fields);
   const outcome = await backend.command(command, { tenant, ...(limits && { limits }) }).catch(refusalOfLimit);
   if (outcome.kind === "appended") return "taken";
   const { reason } = outcome.refusal;

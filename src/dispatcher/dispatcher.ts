@@ -1,5 +1,5 @@
 import { DurableObject } from "cloudflare:workers";
-import { isInUse } from "../protocol/http/scope.ts";
+import { isInUse } from "../protocol/http/cluster-name.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
@@ -88,8 +88,8 @@ export class TimberlineDispatcher extends DurableObject<Env> {
     const { kv } = this.ctx.storage;
     const save = (name: StorageKey, text: string): void => kv.put(name, text);
     const saved = (name: StorageKey): string | null => kv.get<string>(name) ?? null;
-    const around = { now, random, arm, save, saved };
-    this.#subscriptions = new Subscriptions(backendOf(api, begin), around, tenantQuotaOf(this.env));
+    const host = { now, random, arm, save, saved };
+    this.#subscriptions = new Subscriptions(backendOf(api, begin), host, tenantQuotaOf(this.env));
     return this.#subscriptions;
   }
 

@@ -3,18 +3,18 @@ import { calculateJwkThumbprint } from "jose/jwk/thumbprint";
 import type * as z from "../protocol/http/zod.ts";
 import type { CallerKeys } from "../protocol/subscriptions/operation.ts";
 import type { publicKeyOutput } from "../protocol/subscriptions/output.ts";
-import type { RegistryParts } from "./registry.ts";
+import type { DispatcherHost } from "./registry.ts";
 
 /**
  * The keys of a cluster's subscriptions, created when they are needed, and rotated on schedule. The object keeps them itself,
  * not in the cluster. So backups do not have them, and anonymous callers who ask for them wake no node. Lost keys are replaced.
  */
 export class Keyring {
-  readonly #around: Pick<RegistryParts, "now" | "save" | "saved">;
+  readonly #host: Pick<DispatcherHost, "now" | "save" | "saved">;
   #signing: { readonly x: string; readonly key: SigningKey } | null = null;
 
-  constructor(around: Pick<RegistryParts, "now" | "save" | "saved">) {
-    this.#around = around;
+  constructor(host: Pick<DispatcherHost, "now" | "save" | "saved">) {
+    this.#host = host;
   }
 
   /** The key that signs webhooks now. */
@@ -28,44 +28,44 @@ export class Keyring {
 
   /** The secret that signs the tokens of workers. Never published. */
   secret(): string {
-    const there = this.#around.saved("secret");
+    const there = this.#host.saved("secret");
     if (there !== null) return there;
     const secret = newSecret();
-    this.#around.save("secret", secret);
+    this.#host.save("secret", secret);
     return secret;
   }
 
   /** The keys that exist now. It creates none, because anyone may ask. */
   async ofCallers(): Promise<CallerKeys> {
     const ring = this.#ring;
-    const keys = ring === null ? [] : publicKeysOf(ring, this.#around.now());
-    return { published: await Promise.all(keys.map(publishedKey)), secret: this.#around.saved("secret") };
+    const keys = ring === null ? [] : publicKeysOf(ring, this.#host.now());
+    return { published: await Promise.all(keys.map(publishedKey)), secret: this.#host.saved("secret") };
   }
 
   /** A new key signs from now on, and no earlier key is published any more. Without a key there is nothing to do. */
   async revoke(): Promise<void> {
     const made = await newKey();
-    if (this.#ring !== null) this.#keep(turned(null, made, this.#around.now()));
+    if (this.#ring !== null) this.#keep(rotated(null, made, this.#host.now()));
   }
 
   /** The ring with all steps that are due by now. */
   async #current(): Promise<KeyRing> {
     for (;;) {
       const ring = this.#ring;
-      if (ring !== null && !isStepDue(ring, this.#around.now())) return ring;
+      if (ring !== null && !isStepDue(ring, this.#host.now())) return ring;
       const made = await newKey();
       // Another request may have made the step meanwhile.
-      if (this.#ring?.since === ring?.since) this.#keep(turned(ring, made, this.#around.now()));
+      if (this.#ring?.since === ring?.since) this.#keep(rotated(ring, made, this.#host.now()));
     }
   }
 
   get #ring(): KeyRing | null {
-    const text = this.#around.saved("keys");
+    const text = this.#host.saved("keys");
     return text === null ? null : (JSON.parse(text) as KeyRing);
   }
 
   #keep(ring: KeyRing): void {
-    this.#around.save("keys", JSON.stringify(ring));
+    this.#host.save("keys", JSON.stringify(ring));
   }
 }
 
@@ -96,7 +96,7 @@ function isStepDue({ next, since }: KeyRing, now: number): boolean {
 }
 
 /** The ring after the next step. `ring` is null if there is no ring yet. `made` is a new key, for a step that needs one. */
-function turned(ring: KeyRing | null, made: PrivateKey, now: number): KeyRing {
+function rotated(ring: KeyRing | null, made: PrivateKey, now: number): KeyRing {
   if (ring === null) return { since: now, active: made, next: null, retired: null };
   const { active, next } = ring;
   // When the next key is published, the last retired one is not needed any more.

@@ -87,7 +87,7 @@ export class KnownSubscription {
   }
 
   /** Notes that these streams of its tenant have changed; null: any stream may have. */
-  tell(paths: readonly string[] | null): void {
+  notify(paths: readonly string[] | null): void {
     const notified = paths === null ? "all" : new Set(paths.filter((path) => this.concerns(path)));
     if (notified !== "all" && notified.size > 0) {
       this.#isBusy = true;
@@ -140,7 +140,7 @@ export function unionOf(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
-/** The storage of the object, as in `RegistryParts`. */
+/** The storage of the object, as in `DispatcherHost`. */
 interface HintStorage {
   save(name: "checked", text: string): void;
   saved(name: "checked"): string | null;
@@ -154,15 +154,15 @@ const versionsMax = 50_000;
  * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
  */
 export class Checked {
-  readonly #around: HintStorage;
+  readonly #host: HintStorage;
   /** What the hint says now. */
   #versions: ReadonlySet<number>;
   /** The versions that the previous instance has checked. They are kept until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
-  constructor(around: HintStorage) {
-    this.#around = around;
-    this.#versions = new Set<number>(JSON.parse(around.saved("checked") ?? "[]"));
+  constructor(host: HintStorage) {
+    this.#host = host;
+    this.#versions = new Set<number>(JSON.parse(host.saved("checked") ?? "[]"));
     this.#inherited = this.#versions;
   }
 
@@ -206,7 +206,7 @@ export class Checked {
     const isSame =
       versions.length === this.#versions.size && versions.every((version) => this.#versions.has(version));
     if (isSame) return;
-    this.#around.save("checked", JSON.stringify(versions));
+    this.#host.save("checked", JSON.stringify(versions));
     this.#versions = new Set(versions);
   }
 }

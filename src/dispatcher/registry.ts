@@ -23,8 +23,8 @@ const pausedMsMax = 2_000;
 /** The pause before a look that had a gap is repeated, ms. */
 const gapMs = 2_000;
 
-/** What the subscriptions of a cluster need from the world around them. */
-export interface RegistryParts {
+/** What the subscriptions of a cluster need from their Durable Object. */
+export interface DispatcherHost {
   /** The time, ms since the epoch. */
   now(): number;
   /** Uniform in [0, 1). */
@@ -59,23 +59,23 @@ export type Step = (
  */
 export class Registry {
   readonly #store: Store;
-  readonly #around: RegistryParts;
+  readonly #host: DispatcherHost;
   readonly #limiter: RateLimiter;
   readonly #checked: Checked;
   readonly #known = new Map<string, KnownSubscription>();
   /** Steps of one subscription take turns, because concurrent ones would only conflict. */
-  readonly #turns = new Turns<KnownSubscription>();
+  readonly #mutex = new KeyedMutex<KnownSubscription>();
   /** How many writes are in flight. */
   #writing = 0;
   readonly #unwritten = new Set<Subscription>();
   #loading: Promise<void> | null = null;
   #isLoaded = false;
 
-  constructor(store: Store, around: RegistryParts, limiter: RateLimiter, checked: Checked) {
+  constructor(store: Store, host: DispatcherHost, limiter: RateLimiter, checked: Checked) {
     this.#checked = checked;
     this.#limiter = limiter;
     this.#store = store;
-    this.#around = around;
+    this.#host = host;
   }
 
   get isLoaded(): boolean {
@@ -84,12 +84,12 @@ export class Registry {
 
   /** `SubscriptionDelays` as JSON, as they were after the last write. */
   get delays(): string {
-    return this.#around.saved("delays") ?? JSON.stringify(delaysOf([]));
+    return this.#host.saved("delays") ?? JSON.stringify(delaysOf([]));
   }
 
   /** How many subscriptions each tenant has: pairs of prefix and number, as JSON. */
   get owners(): string {
-    return this.#around.saved("owners") ?? "[]";
+    return this.#host.saved("owners") ?? "[]";
   }
 
   load(): Promise<void> {
@@ -127,19 +127,19 @@ export class Registry {
   /** Runs a step, after ending the wake if its lease has expired. Null if there is no such subscription. */
   async change(id: string, step: Step): Promise<Subscription | null> {
     const known = this.find(id);
-    return known && this.#turns.run(known, () => untilWritten(() => this.#change(id, step)));
+    return known && this.#mutex.run(known, () => untilWritten(() => this.#change(id, step)));
   }
 
-  isTurnTaken(known: KnownSubscription): boolean {
-    return this.#turns.isTaken(known);
+  isLocked(known: KnownSubscription): boolean {
+    return this.#mutex.isLocked(known);
   }
 
   async #change(id: string, step: Step): Promise<Subscription | null | "conflict"> {
     const known = this.find(id);
     if (known === null) return null;
     const { subscription: before, version } = known.stored;
-    const now = this.#around.now();
-    const random = this.#around.random();
+    const now = this.#host.now();
+    const random = this.#host.random();
     const current = expired(afterQueue(before, known.queuedWakeId, now), now, random);
     if (current.wake === null && before.wake !== null) known.addNotifications("all");
     const after = await step(current, now, random);
@@ -176,22 +176,22 @@ export class Registry {
 
   /** Sets the alarm that checks on a write in flight. It must be set again whenever an alarm has fired. */
   guard(): void {
-    if (this.#writing > 0) this.#around.arm(this.#around.now() + safetyMs);
+    if (this.#writing > 0) this.#host.arm(this.#host.now() + safetyMs);
   }
 
   /** Makes sure that due work of this subscription is done, once its tenant's quota allows it. */
   arm(known: KnownSubscription): void {
     this.#checked.dropNotified([known]);
     // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
-    const at = known.hasLateLook ? this.#around.now() + pausedMsMax : known.nextAt();
+    const at = known.hasLateLook ? this.#host.now() + pausedMsMax : known.nextAt();
     const waitMs = Math.min(pausedMsMax, this.#limiter.waitMs(known.tenant));
-    if (at !== null) this.#around.arm(waitMs === 0 ? at : Math.max(at, this.#around.now() + waitMs));
+    if (at !== null) this.#host.arm(waitMs === 0 ? at : Math.max(at, this.#host.now() + waitMs));
   }
 
   /** Makes sure that a look with a gap is repeated. The shard may have sent its notification already, and will not do so again. */
   lookAgain(id: string): void {
     const known = this.find(id);
-    known?.missed(this.#around.now() + gapMs);
+    known?.missed(this.#host.now() + gapMs);
     if (known !== null) this.arm(known);
   }
 
@@ -256,11 +256,11 @@ export class Registry {
   /** Saves the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
   #saveMetrics(): void {
     const delays = JSON.stringify(delaysOf(this.all().map(({ stored }) => stored.subscription)));
-    if (delays !== this.delays) this.#around.save("delays", delays);
+    if (delays !== this.delays) this.#host.save("delays", delays);
     const counts = new Map<string, number>();
     for (const { tenant } of this.#known.values()) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
     const owners = JSON.stringify([...counts].sort());
-    if (owners !== this.owners) this.#around.save("owners", owners);
+    if (owners !== this.owners) this.#host.save("owners", owners);
   }
 
   async #reload(id: string): Promise<void> {
@@ -293,7 +293,7 @@ function warnOfNoRoom(id: string): void {
 }
 
 /** Runs the tasks with the same key one after the other, even if one of them fails. */
-export class Turns<Key> {
+export class KeyedMutex<Key> {
   /** The last task of each key, while it is in progress. The promise never rejects. */
   readonly #last = new Map<Key, Promise<void>>();
 
@@ -307,7 +307,7 @@ export class Turns<Key> {
     return result;
   }
 
-  isTaken(key: Key): boolean {
+  isLocked(key: Key): boolean {
     return this.#last.has(key);
   }
 }

@@ -30,7 +30,7 @@ import { isStopped } from "../protocol/subscriptions/wake-transitions.ts";
 import { acked, assertType, begun, claimed, released } from "../protocol/subscriptions/worker-transitions.ts";
 import { costMs } from "../protocol/transport/rate-limiter.ts";
 import type { Store } from "../routing/subscription-store.ts";
-import type { WorkParts } from "./deliveries.ts";
+import type { WorkDeps } from "./deliveries.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
 
 const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
@@ -42,40 +42,40 @@ const noContent = (): OperationReply => ({ status: 204, body: null });
 export class Operations {
   readonly #registry: Registry;
   readonly #store: Store;
-  readonly #parts: WorkParts;
+  readonly #deps: WorkDeps;
 
-  constructor(registry: Registry, store: Store, parts: WorkParts) {
+  constructor(registry: Registry, store: Store, deps: WorkDeps) {
     this.#store = store;
     this.#registry = registry;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Throws `Refusal`, the problem `too-many-requests`, and the problems of `Router`. */
-  serve(operation: Operation, payer: string): Promise<OperationReply> {
+  serve(operation: Operation, tenant: string): Promise<OperationReply> {
     switch (operation.kind) {
       case "put":
         return this.#put(operation);
       case "delete":
         return this.#registry.remove(operation.id).then(noContent);
       case "link":
-        return this.#link(operation.id, operation.paths, payer).then(noContent);
+        return this.#link(operation.id, operation.paths, tenant).then(noContent);
       case "unlink":
         return this.#unlink(operation.id, operation.path).then(noContent);
       case "claim":
-        return this.#claim(operation.id, operation.worker, payer).then(ok);
+        return this.#claim(operation.id, operation.worker, tenant).then(ok);
       case "callback":
       case "ack":
-        return this.#ack(operation, payer).then(ok);
+        return this.#ack(operation, tenant).then(ok);
       case "release":
-        return this.#release(operation, payer).then(noContent);
+        return this.#release(operation, tenant).then(noContent);
       case "revoke-keys":
-        return this.#parts.keys.revoke().then(noContent);
+        return this.#deps.keys.revoke().then(noContent);
     }
   }
 
   /** Creates a subscription, unless it exists with this configuration (§6.2). */
   async #put(creation: Creation): Promise<OperationReply> {
-    const { keys } = this.#parts;
+    const { keys } = this.#deps;
     // Creates the secret now. Worker isolates may remember that there is none, and must learn it before the first token.
     keys.secret();
     const kid = creation.configuration.type === "webhook" ? (await keys.signing()).kid : null;
@@ -107,16 +107,26 @@ export class Operations {
   async #make(creation: Creation, hash: string): Promise<Subscription | null> {
     const { id, prefix, limits, configuration, streamRoot } = creation;
     const quotas = await this.#quotasOf(creation);
-    this.#assertRoom(creation, quotas);
+    this.#assertQuota(creation, quotas);
     const { links, lacksRoom } = await this.#firstLinks(creation);
     await this.#markShards(prefix);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
-    this.#assertRoom(creation, quotas);
+    this.#assertQuota(creation, quotas);
     const subscription: Subscription = {
-      ...{ id, prefix, configuration, streamRoot, links, ...(limits && { limits }) },
-      ...{ incarnation: crypto.randomUUID(), configurationHash: hash, createdAt: this.#parts.around.now() },
-      ...{ lacksRoom, generation: 0, wake: null, retry: null },
+      id,
+      prefix,
+      configuration,
+      streamRoot,
+      links,
+      ...(limits && { limits }),
+      incarnation: crypto.randomUUID(),
+      configurationHash: hash,
+      createdAt: this.#deps.host.now(),
+      lacksRoom,
+      generation: 0,
+      wake: null,
+      retry: null,
     };
     const header = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
     if (!(await this.#registry.add(subscription, header))) return null;
@@ -126,7 +136,7 @@ export class Operations {
 
   /** Makes all shards report their changes. That comes before the write, so no crash can leave a subscription that misses a shard. */
   #markShards(tenant: string): Promise<void> {
-    const { backend, limiter } = this.#parts;
+    const { backend, limiter } = this.#deps;
     const { length } = backend.shards;
     if (length > 1) limiter.charge(tenant, (length - 1) * costMs.request);
     return this.#store.markShards();
@@ -135,12 +145,12 @@ export class Operations {
   async #quotasOf({ prefix, limits, isOnBehalf }: Creation): Promise<readonly Quota[]> {
     if (isOnBehalf) return [];
     const stored =
-      prefix === "" ? [] : (await this.#parts.backend.query({ kind: "quotas", tenant: prefix })).quotas;
+      prefix === "" ? [] : (await this.#deps.backend.query({ kind: "quotas", tenant: prefix })).quotas;
     return limits === undefined ? stored : [...stored, { prefix, ...limits }];
   }
 
   /** Refuses a creation if its tenant may have no more subscriptions. */
-  #assertRoom({ id, prefix }: Creation, quotas: readonly Quota[]): void {
+  #assertQuota({ id, prefix }: Creation, quotas: readonly Quota[]): void {
     const owners = this.#registry.others(id).map((other) => other.prefix);
     const full = (max: number) =>
       new Refusal("QUOTA_EXCEEDED", `Tokens for the same logs have at most ${max} subscriptions.`);
@@ -159,12 +169,12 @@ export class Operations {
   async #firstLinks(creation: Creation): Promise<Pick<Subscription, "links" | "lacksRoom">> {
     const { configuration, prefix, acks } = creation;
     const listed = (acks ?? []).map(({ stream }) => stream);
-    const matching = await this.#parts.streams.matching(prefix, configuration);
+    const matching = await this.#deps.streams.matching(prefix, configuration);
     const named = new Set([
       ...configuration.streams,
       ...listed.filter((path) => !isMatched(configuration, path)),
     ]);
-    const ends = await this.#parts.streams.ends(prefix, [...new Set([...named, ...listed, ...matching])]);
+    const ends = await this.#deps.streams.ends(prefix, [...new Set([...named, ...listed, ...matching])]);
     if (!acks) return { links: firstLinks(configuration, { found: matching, ends }), lacksRoom: false };
     const there = acks.filter(({ stream }) => ends.has(stream));
     const room = Math.max(0, this.#registry.linksMax(creation) - named.size);
@@ -180,9 +190,9 @@ export class Operations {
   }
 
   /** Links more streams, at their tails (§6.4). */
-  async #link(id: string, paths: readonly string[], payer: string): Promise<void> {
+  async #link(id: string, paths: readonly string[], tenant: string): Promise<void> {
     await this.#change(id, async (subscription) => {
-      const after = linked(subscription, paths, await this.#parts.streams.ends(payer, [...new Set(paths)]));
+      const after = linked(subscription, paths, await this.#deps.streams.ends(tenant, [...new Set(paths)]));
       assertLinkable(subscription, paths);
       this.#assertFits(subscription, after.links);
       return after;
@@ -197,10 +207,10 @@ export class Operations {
   }
 
   /** Leases the wake in flight, or a new one, to a worker (§7.2). */
-  async #claim(id: string, worker: string, payer: string): Promise<z.infer<typeof claimOutput>> {
+  async #claim(id: string, worker: string, tenant: string): Promise<z.infer<typeof claimOutput>> {
     let look = noLook;
     const after = await this.#change(id, async (subscription, now) => {
-      look = subscription.wake?.lease ? noLook : await this.#lookAll(subscription, payer);
+      look = subscription.wake?.lease ? noLook : await this.#lookAll(subscription, tenant);
       const next = claimed(subscription, worker, look, newWakeId(), now);
       // The work may be in the gap.
       if (next.wake === null && look.gap !== undefined) throw look.gap.problem;
@@ -209,18 +219,18 @@ export class Operations {
     const { generation, wake, configuration } = after;
     if (wake === null)
       throw new Refusal("NO_PENDING_WORK", "No stream has records that were not acknowledged.");
-    const token = await mintToken(after, this.#parts.keys.secret(), payer);
+    const token = await mintToken(after, this.#deps.keys.secret(), tenant);
     const streams = currentStreams(after, look.ends);
     return { wake_id: wake.id, generation, token, streams, lease_ttl_ms: configuration.leaseTtlMs };
   }
 
   /** Moves cursors, and extends or ends the lease (§7.1, §7.2). */
-  async #ack(request: AckOperation, payer: string): Promise<z.infer<typeof ackOutput>> {
+  async #ack(request: AckOperation, tenant: string): Promise<z.infer<typeof ackOutput>> {
     const { kind, id, token, ref, acks, isDone } = request;
     const { wake, retry } = await this.#change(id, async (subscription, now, random) => {
       assertType(subscription, kind === "callback" ? "webhook" : "pull-wake");
-      await assertToken(token, this.#parts.keys.secret(), subscription, ref);
-      const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, payer);
+      await assertToken(token, this.#deps.keys.secret(), subscription, ref);
+      const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, tenant);
       const { gap } = look;
       // An acknowledgement for a stream in the gap would be ignored, as for a deleted stream.
       if (gap !== undefined && acks.some(({ stream }) => gap.paths.has(stream))) throw gap.problem;
@@ -231,10 +241,10 @@ export class Operations {
   }
 
   /** Releases a claimed wake (§7.2). */
-  async #release({ id, token, ref }: WakeRequest, payer: string): Promise<void> {
+  async #release({ id, token, ref }: WakeRequest, tenant: string): Promise<void> {
     await this.#change(id, async (subscription, now, random) => {
-      await assertToken(token, this.#parts.keys.secret(), subscription, ref);
-      const look = await this.#lookAll(subscription, payer);
+      await assertToken(token, this.#deps.keys.secret(), subscription, ref);
+      const look = await this.#lookAll(subscription, tenant);
       return released(subscription, ref, look, { wakeId: newWakeId(), now, random });
     });
   }
@@ -249,9 +259,9 @@ export class Operations {
    * Looks at the linked streams, and at changed streams that are not linked yet. Notifications are kept until the subscription is
    * idle again.
    */
-  #lookAll(subscription: Subscription, payer: string): Promise<Look> {
+  #lookAll(subscription: Subscription, tenant: string): Promise<Look> {
     const notified = this.#registry.find(subscription.id)?.notified ?? new Set();
-    return this.#parts.streams.look(subscription, notified, payer);
+    return this.#deps.streams.look(subscription, notified, tenant);
   }
 
   #lookSoon(id: string): void {

@@ -5,7 +5,7 @@ import type { Query } from "../protocol/transport/requests.ts";
 import type { Backend } from "../routing/subscription-store.ts";
 
 /** Why a shard is skipped, and whether a query has skipped it since the last probe began. */
-interface Silence {
+interface Outage {
   readonly problem: Problem;
   isNeeded: boolean;
 }
@@ -16,9 +16,9 @@ interface Silence {
  */
 export class ShardReader {
   readonly #backend: Backend;
-  readonly #silences = new Map<number, Silence>();
+  readonly #outages = new Map<number, Outage>();
   /** The shards that have answered. The first shard has answered when the subscriptions were read. */
-  readonly #heard = new Set([0]);
+  readonly #answered = new Set([0]);
 
   constructor(backend: Backend) {
     this.#backend = backend;
@@ -32,35 +32,35 @@ export class ShardReader {
   /** How many shards a look must be ready for. A shard that has not answered yet may name many more. */
   get shardsAtMost(): number {
     const { shards } = this;
-    return shards.every((shard) => this.#heard.has(shard)) ? shards.length : shardsMax;
+    return shards.every((shard) => this.#answered.has(shard)) ? shards.length : shardsMax;
   }
 
   /** Returns the problem if a later shard can't answer. Throws the problems of the first shard: nothing works without it. */
   async ask<Q extends Query>(query: Q, shard: number): Promise<ResultOf<Q> | Problem> {
-    const silence = this.#silences.get(shard);
-    if (silence !== undefined) {
-      silence.isNeeded = true;
-      return silence.problem;
+    const outage = this.#outages.get(shard);
+    if (outage !== undefined) {
+      outage.isNeeded = true;
+      return outage.problem;
     }
     try {
       const result = await this.#backend.query(query, shard);
-      this.#heard.add(shard);
+      this.#answered.add(shard);
       return result;
     } catch (error) {
       if (shard === 0 || !(error instanceof Problem)) throw error;
-      if (!this.#silences.has(shard)) void this.#probe(shard, { problem: error, isNeeded: true });
+      if (!this.#outages.has(shard)) void this.#probe(shard, { problem: error, isNeeded: true });
       return error;
     }
   }
 
   /** Asks a shard until it answers, or until no query needs it. */
-  async #probe(shard: number, silence: Silence): Promise<void> {
-    console.error("the streams of one shard must wait:", silence.problem);
-    this.#silences.set(shard, silence);
-    for (let hasAnswered = false; silence.isNeeded && !hasAnswered; ) {
-      silence.isNeeded = false;
+  async #probe(shard: number, outage: Outage): Promise<void> {
+    console.error("the streams of one shard must wait:", outage.problem);
+    this.#outages.set(shard, outage);
+    for (let hasAnswered = false; outage.isNeeded && !hasAnswered; ) {
+      outage.isNeeded = false;
       hasAnswered = await this.#backend.query({ kind: "ends", names: [] }, shard).then(Boolean, () => false);
     }
-    this.#silences.delete(shard);
+    this.#outages.delete(shard);
   }
 }

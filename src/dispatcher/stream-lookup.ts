@@ -141,21 +141,21 @@ export class StreamLookup {
    * Looks at the linked streams and at the unlinked streams in `notified`. It looks at every match of the pattern if `notified` is "all",
    * or if streams were left out for lack of room and there is room again. A look with a gap is repeated later.
    */
-  async look(subscription: Subscription, notified: ChangedLogs, payer = subscription.prefix): Promise<Look> {
-    const first = await this.#look(subscription, notified, payer);
+  async look(subscription: Subscription, notified: ChangedLogs, tenant = subscription.prefix): Promise<Look> {
+    const first = await this.#look(subscription, notified, tenant);
     const isEnough = notified === "all" || !hasRoomAgain(subscription, first);
-    const look = isEnough ? first : await this.#look(subscription, "all", payer);
+    const look = isEnough ? first : await this.#look(subscription, "all", tenant);
     if (look.gap !== undefined) this.#registry.lookAgain(subscription.id);
     return look;
   }
 
-  async #look(subscription: Subscription, notified: ChangedLogs, payer: string): Promise<Look> {
+  async #look(subscription: Subscription, notified: ChangedLogs, tenant: string): Promise<Look> {
     const { configuration, links } = subscription;
     const isLinked = new Set(links.map(({ path }) => path));
     const { paths, problem }: Matches =
-      notified === "all" ? await this.#matching(payer, configuration) : { paths: [...notified] };
+      notified === "all" ? await this.#matching(tenant, configuration) : { paths: [...notified] };
     const found = paths.filter((path) => !isLinked.has(path) && isMatched(configuration, path));
-    const { ends, gap = problem && { paths: new Set(), problem } } = await this.#ends(payer, [
+    const { ends, gap = problem && { paths: new Set(), problem } } = await this.#ends(tenant, [
       ...isLinked,
       ...found,
     ]);

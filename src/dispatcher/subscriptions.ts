@@ -4,18 +4,18 @@ import {
   isChange,
   type Operation,
   type OperationReply,
-  type PaidOperation,
   refusalReply,
   responseOf,
+  type TenantOperation,
 } from "../protocol/subscriptions/operation.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backend, Store } from "../routing/subscription-store.ts";
-import { Deliveries, type WorkParts } from "./deliveries.ts";
+import { Deliveries, type WorkDeps } from "./deliveries.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
-import { Registry, type RegistryParts, Turns } from "./registry.ts";
+import { type DispatcherHost, KeyedMutex, Registry } from "./registry.ts";
 import { Operations } from "./serve-operation.ts";
 import { ShardReader } from "./shard-reader.ts";
 import { StreamLookup } from "./stream-lookup.ts";
@@ -36,7 +36,7 @@ const debtMsMax = 100;
 const earlyMax = 1_000;
 
 /** How long an operation waits for the turn of its tenant, ms. */
-const turnMsMax = 2_000;
+const quotaWaitMsMax = 2_000;
 
 /**
  * How many operations of one tenant may be in flight for one subscription. They run one after the other, and most need a round
@@ -53,7 +53,7 @@ const againMs = 1_000;
  */
 export class Subscriptions {
   readonly #reader: ShardReader;
-  readonly #around: RegistryParts;
+  readonly #host: DispatcherHost;
   readonly #registry: Registry;
   readonly #checked: Checked;
   readonly #changes: Changes;
@@ -75,35 +75,35 @@ export class Subscriptions {
   #runs = 0;
 
   /** `quota`: see `RateLimiterParts`. */
-  constructor(backend: Backend, around: RegistryParts, quota: number) {
-    const parts = { quota, now: () => around.now(), after: byTimer, seesAll: () => false };
-    this.#limiter = new RateLimiter(parts);
-    this.#operationLimiter = new RateLimiter(parts);
+  constructor(backend: Backend, host: DispatcherHost, quota: number) {
+    const deps = { quota, now: () => host.now(), after: byTimer, seesAll: () => false };
+    this.#limiter = new RateLimiter(deps);
+    this.#operationLimiter = new RateLimiter(deps);
     this.#reader = new ShardReader(backend);
-    this.#around = around;
-    this.#keys = new Keyring(around);
-    this.#checked = new Checked(around);
+    this.#host = host;
+    this.#keys = new Keyring(host);
+    this.#checked = new Checked(host);
     const store = new Store(backend);
-    this.#registry = new Registry(store, around, this.#limiter, this.#checked);
-    this.#changes = new Changes(this.#registry, around);
-    const partsOf = (limiter: RateLimiter): WorkParts => {
+    this.#registry = new Registry(store, host, this.#limiter, this.#checked);
+    this.#changes = new Changes(this.#registry, host);
+    const depsOf = (limiter: RateLimiter): WorkDeps => {
       const streams = new StreamLookup(this.#reader, limiter, this.#registry);
-      return { backend, streams, keys: this.#keys, limiter, around };
+      return { backend, streams, keys: this.#keys, limiter, host };
     };
-    this.#operations = new Operations(this.#registry, store, partsOf(this.#operationLimiter));
-    this.#deliveries = new Deliveries(this.#registry, partsOf(this.#limiter));
+    this.#operations = new Operations(this.#registry, store, depsOf(this.#operationLimiter));
+    this.#deliveries = new Deliveries(this.#registry, depsOf(this.#limiter));
   }
 
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
   async serve(request: Request): Promise<Response> {
     switch (new URL(request.url).pathname) {
       case dispatcherPaths.notify:
-        this.tell(await request.json<readonly string[] | null>());
+        this.notify(await request.json<readonly string[] | null>());
         return new Response(null, { status: 204 });
       case dispatcherPaths.operation:
-        return this.operate(await request.json<PaidOperation>()).then(responseOf, responseOfProblem);
+        return this.operate(await request.json<TenantOperation>()).then(responseOf, responseOfProblem);
       case dispatcherPaths.clock:
-        return Response.json(this.#around.now());
+        return Response.json(this.#host.now());
       case dispatcherPaths.keys:
         return Response.json(await this.#keys.ofCallers());
       case dispatcherPaths.delays:
@@ -116,44 +116,44 @@ export class Subscriptions {
   }
 
   /** Throws the problems of `Router`, `overtaken` and `too-many-requests`. */
-  async operate(operation: PaidOperation): Promise<OperationReply> {
+  async operate(operation: TenantOperation): Promise<OperationReply> {
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;
-    const tenant = operation.payer;
+    const tenant = operation.tenant;
     const charge = (): void => this.#operationLimiter.charge(tenant, stepCostMs(known));
-    if (this.#operationLimiter.mustWait(tenant)) await this.#awaitTurn(tenant, charge);
+    if (this.#operationLimiter.mustWait(tenant)) await this.#awaitQuota(tenant, charge);
     else charge();
-    const line = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
-    return this.#bounded(line, () => this.#inOrder(operation, tenant)).catch(refusalReply);
+    const key = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
+    return this.#bounded(key, () => this.#inOrder(operation, tenant)).catch(refusalReply);
   }
 
   /**
-   * Runs `body`, unless too many operations with the same `line` (tenant and subscription) are in flight. Each tenant is counted
+   * Runs `body`, unless too many operations with the same `key` (tenant and subscription) are in flight. Each tenant is counted
    * separately, so no tenant can lock out the owner.
    */
-  async #bounded(line: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
-    const count = this.#inFlight.get(line) ?? 0;
+  async #bounded(key: string, body: () => Promise<OperationReply>): Promise<OperationReply> {
+    const count = this.#inFlight.get(key) ?? 0;
     if (count >= inFlightMax)
       throw new Problem("too-many-requests", `${inFlightMax} requests wait for this subscription already.`);
-    this.#inFlight.set(line, count + 1);
+    this.#inFlight.set(key, count + 1);
     try {
       return await body();
     } finally {
-      const left = (this.#inFlight.get(line) ?? 0) - 1;
-      if (left > 0) this.#inFlight.set(line, left);
-      else this.#inFlight.delete(line);
+      const left = (this.#inFlight.get(key) ?? 0) - 1;
+      if (left > 0) this.#inFlight.set(key, left);
+      else this.#inFlight.delete(key);
     }
   }
 
-  #inOrder(operation: Operation, payer: string): Promise<OperationReply> {
-    const serve = () => this.#operations.serve(operation, payer);
-    return isChange(operation) ? this.#changes.inTurn(operation, serve) : this.#load().then(serve);
+  #inOrder(operation: Operation, tenant: string): Promise<OperationReply> {
+    const serve = () => this.#operations.serve(operation, tenant);
+    return isChange(operation) ? this.#changes.inOrder(operation, serve) : this.#load().then(serve);
   }
 
-  /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `turnMsMax`, before the caller gives up. */
-  #awaitTurn(tenant: string, charge: () => void): Promise<void> {
+  /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `quotaWaitMsMax`, before the caller gives up. */
+  #awaitQuota(tenant: string, charge: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
-      const stopTimer = byTimer(turnMsMax, () => {
+      const stopTimer = byTimer(quotaWaitMsMax, () => {
         leave();
         reject(new Problem("too-many-requests", "The subscriptions of this tenant have used their quota."));
       });
@@ -166,15 +166,15 @@ export class Subscriptions {
   }
 
   /** Streams have changed (null: any may have). Their subscriptions are checked soon. */
-  tell(paths: readonly string[] | null): void {
+  notify(paths: readonly string[] | null): void {
     if (!this.#registry.isLoaded) {
       const early = [...this.#early, ...(paths ?? [])];
       this.#early = early.slice(0, earlyMax);
       this.#checked.suspend(paths !== null && early.length <= earlyMax);
-      this.#around.arm(this.#around.now());
+      this.#host.arm(this.#host.now());
     }
     const all = this.#registry.all();
-    for (const known of all) this.#tell(known, paths);
+    for (const known of all) this.#notify(known, paths);
     this.#checked.dropNotified(all);
     for (const known of all) this.#registry.arm(known);
   }
@@ -182,7 +182,8 @@ export class Subscriptions {
   /** Reads the subscriptions if that is needed, and gives them the notifications that came before. */
   async #load(): Promise<void> {
     await this.#registry.load();
-    for (const known of this.#early.length === 0 ? [] : this.#registry.all()) this.#tell(known, this.#early);
+    for (const known of this.#early.length === 0 ? [] : this.#registry.all())
+      this.#notify(known, this.#early);
     this.#early = [];
   }
 
@@ -190,12 +191,12 @@ export class Subscriptions {
    * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its quota:
    * all streams of the subscription are checked instead, in the tenant's turn.
    */
-  #tell(known: KnownSubscription, paths: readonly string[] | null): void {
+  #notify(known: KnownSubscription, paths: readonly string[] | null): void {
     const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
     if (own?.length === 0) return;
     const matched = this.#limiter.debtMs(known.tenant) > debtMsMax ? null : own;
     this.#limiter.charge(known.tenant, (matched?.length ?? 0) * costMs.match);
-    known.tell(matched);
+    known.notify(matched);
   }
 
   /** Does the work that is due, and sets the alarm for the next work. */
@@ -205,7 +206,7 @@ export class Subscriptions {
       await this.#load();
     } catch (error) {
       console.error("the subscriptions can't be read:", error);
-      return this.#around.arm(this.#around.now() + againMs);
+      return this.#host.arm(this.#host.now() + againMs);
     }
     const [due, rest] = this.#due();
     for (const known of rest) this.#registry.arm(known);
@@ -219,7 +220,7 @@ export class Subscriptions {
 
   /** The due subscriptions that one alarm may process, and all others, which may be due too. */
   #due(): readonly [due: readonly KnownSubscription[], rest: readonly KnownSubscription[]] {
-    const now = this.#around.now();
+    const now = this.#host.now();
     const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
     const taken = new Set<KnownSubscription>();
     const takenMax = Math.min(settledMax, Math.floor(shardLooksMax / this.#reader.shardsAtMost));
@@ -271,26 +272,26 @@ const undoes = { put: "delete", link: "unlink", unlink: "link", delete: null } a
  */
 class Changes {
   readonly #registry: Registry;
-  readonly #around: RegistryParts;
+  readonly #host: DispatcherHost;
   /** When the requests of the recent changes began, by kind and id, the oldest first. */
   readonly #beganAt = new Map<string, number>();
   /** Changes up to this time are forgotten. A request that began earlier may have been overtaken by one of them. */
   #forgottenTo: number;
-  readonly #turns = new Turns<string>();
+  readonly #mutex = new KeyedMutex<string>();
 
-  constructor(registry: Registry, around: RegistryParts) {
+  constructor(registry: Registry, host: DispatcherHost) {
     this.#registry = registry;
-    this.#around = around;
-    this.#forgottenTo = Number(around.saved("changedAt"));
+    this.#host = host;
+    this.#forgottenTo = Number(host.saved("changedAt"));
   }
 
   /**
    * Runs `body` after the earlier changes of the same subscription. Throws the problem `overtaken` instead if the change is
    * late.
    */
-  inTurn<T>(change: Change, body: () => Promise<T>): Promise<T> {
-    const { id, beganAt = this.#around.now() } = change;
-    return this.#turns.run(id, async () => {
+  inOrder<T>(change: Change, body: () => Promise<T>): Promise<T> {
+    const { id, beganAt = this.#host.now() } = change;
+    return this.#mutex.run(id, async () => {
       await this.#registry.load();
       if (this.#isOvertaken(change, beganAt))
         throw new Problem("overtaken", `The subscription ${id} was changed after this request began.`);
@@ -301,7 +302,7 @@ class Changes {
 
   #isOvertaken({ kind, id }: Change, beganAt: number): boolean {
     // The clock of an earlier instance may have been ahead.
-    const isNewer = (at: number): boolean => beganAt + slackMs < at && at <= this.#around.now();
+    const isNewer = (at: number): boolean => beganAt + slackMs < at && at <= this.#host.now();
     const createdAt = this.#registry.find(id)?.stored.subscription.createdAt;
     if (createdAt !== undefined) {
       if (kind === "put") return false;
@@ -318,8 +319,8 @@ class Changes {
     const latest = Math.max(beganAt, this.#beganAt.get(key) ?? 0);
     this.#beganAt.delete(key);
     this.#beganAt.set(key, latest);
-    const now = this.#around.now();
-    if (kind !== "put") this.#around.save("changedAt", String(now));
+    const now = this.#host.now();
+    if (kind !== "put") this.#host.save("changedAt", String(now));
     for (const [old, at] of this.#beganAt) {
       if (Math.abs(now - at) < rememberedMs) break;
       this.#beganAt.delete(old);

@@ -1,8 +1,8 @@
 import { clusterNameOf, SLOTS, shardCounts, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
+import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import { Problem } from "../protocol/http/problem.ts";
-import { clusterNameFrom } from "../protocol/http/scope.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { assertWithin } from "./jurisdiction.ts";

@@ -2,7 +2,7 @@ import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
 import { frame, Pieces } from "../core/backup/frames.ts";
 import { Position } from "../core/backup/sections.ts";
-import { clusterNameFrom } from "../protocol/http/scope.ts";
+import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { serveOwn } from "./own-client.ts";
 

@@ -117,7 +117,7 @@ describe("an object that has lost its memory", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toHaveLength(1));
     expect((await wakeOf())?.isDelivered).toBe(false);
     stage.evict();
-    stage.subscriptions.tell(["events/a"]);
+    stage.subscriptions.notify(["events/a"]);
     await untilDelivered();
     expect(await stage.records(WAKE)).toHaveLength(1);
   });
@@ -193,10 +193,10 @@ describe("a subscription that was saved as checked", () => {
     "an append": () => stage.append("events/a"),
     "a report that any log may have changed": async () => {
       await stage.appendSilently("events/a");
-      stage.subscriptions.tell(null);
+      stage.subscriptions.notify(null);
     },
     "an append after more notifications than are remembered": () => {
-      stage.subscriptions.tell(many);
+      stage.subscriptions.notify(many);
       return stage.append("events/a");
     },
     "an append while its stream is being linked": () => {
@@ -268,7 +268,7 @@ describe("a subscription that was saved as checked", () => {
   it("is woken if the object dies after a second alarm has fired during its look", async () => {
     await settled(pull);
     await stage.appendSilently("events/a");
-    stage.subscriptions.tell(null);
+    stage.subscriptions.notify(null);
     stage.backend.mishaps.push(async () => {
       await stage.fireAlarm();
       stage.evict();
@@ -471,7 +471,7 @@ describe("two instances of the object at once", () => {
     await settled(pull);
     await stage.append("events/a");
     const [old, next] = [stage.subscriptions, stage.successor()];
-    const operation = { kind: "claim", id: "sub", worker: "w", payer: "" } as const;
+    const operation = { kind: "claim", id: "sub", worker: "w", tenant: "" } as const;
     const replies = await Promise.all([old.operate(operation), next.operate(operation)]);
     expect(replies.map(({ status }) => status).sort()).toEqual([200, 409]);
   });
@@ -481,7 +481,7 @@ describe("two instances of the object at once", () => {
     const next = stage.successor();
     await next.run();
     await stage.append("events/a");
-    next.tell(["events/a"]);
+    next.notify(["events/a"]);
     await Promise.all([stage.subscriptions.run(), next.run()]);
     await untilDelivered();
     await stage.pass(60_000);
@@ -492,8 +492,8 @@ describe("two instances of the object at once", () => {
   it("do not lose notifications of the one when the other is faster", async () => {
     await settled(pull);
     await stage.appendSilently("events/new");
-    stage.subscriptions.tell(["events/new"]);
-    const link = { kind: "link", id: "sub", paths: ["x"], payer: "" } as const;
+    stage.subscriptions.notify(["events/new"]);
+    const link = { kind: "link", id: "sub", paths: ["x"], tenant: "" } as const;
     stage.backend.mishaps.push(async () => {
       await stage.successor().operate(link);
     });

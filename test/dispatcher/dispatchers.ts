@@ -1,4 +1,4 @@
-import type { RegistryParts } from "../../src/dispatcher/registry.ts";
+import type { DispatcherHost } from "../../src/dispatcher/registry.ts";
 import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";
@@ -59,7 +59,7 @@ export class FakeDispatchers {
     return served;
   }
 
-  #world(): RegistryParts {
+  #world(): DispatcherHost {
     const storage = new Map<string, string>();
     return {
       now: () => Date.now() + this.aheadMs,

@@ -126,7 +126,7 @@ describe("a claim", () => {
   it("needs no event if there is work, and finds no work if there is none", async () => {
     await stage.appendSilently("events/a");
     expect(await claim()).toMatchObject({ status: 409, body: { error: { code: "NO_PENDING_WORK" } } });
-    stage.subscriptions.tell(["events/a"]);
+    stage.subscriptions.notify(["events/a"]);
     expect(await taken()).toMatchObject({ generation: 1 });
     await stage.pass(1_000);
     expect(await stage.records(WAKE)).toEqual([]);

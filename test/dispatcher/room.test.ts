@@ -36,7 +36,7 @@ async function restore(name: string): Promise<void> {
     { kind: "finish", tail, state, timestamp: 0, producer: null, deleted: false },
   ];
   for (const step of steps) await stage.backend.command({ kind: "restore", name, from: "file", step });
-  stage.subscriptions.tell([name]);
+  stage.subscriptions.notify([name]);
 }
 
 /** Unlinks a stream, and returns the links of the pattern once the subscription has used the room. */
@@ -48,7 +48,7 @@ async function afterUnlinking(path: string) {
 
 const remove = async (name: string) => {
   await stage.backend.command({ kind: "delete", name });
-  stage.subscriptions.tell([name]);
+  stage.subscriptions.notify([name]);
 };
 const untilIncomplete = () =>
   stage.until(async () => expect((await stage.stored("sub")).lacksRoom).toBe(true));
@@ -102,7 +102,7 @@ describe("a stream for which there is no room among the links", () => {
     await stage.until(async () => expect((await stage.stored("a/rest")).lacksRoom).toBe(true));
     await stage.until(async () => expect((await stage.stored("b/other")).links).toHaveLength(2));
     stage.evict();
-    stage.subscriptions.tell(["other"]);
+    stage.subscriptions.notify(["other"]);
     await stage.pass(60_000);
     await stage.operate({ kind: "delete", id: "a/0" });
     stage.evict();

@@ -51,7 +51,7 @@ async function report(): Promise<void> {
     const living = allNodes.filter((node) => !nodes.down.has(node));
     const reports = living.flatMap((node) => nodes.fleet.host(node).told.splice(0));
     for (const { names, heard } of reports) {
-      stage.subscriptions.tell(names);
+      stage.subscriptions.notify(names);
       heard(true);
     }
     await stage.pass(5_000);
@@ -131,7 +131,7 @@ test("an alarm takes few subscriptions while a shard may still name others", asy
   for (let at = 0; at < 10; at += 1) await stage.put(`sub-${at}`, pull);
   nodes.split();
   stage = new Stage(newBackend());
-  stage.subscriptions.tell(null);
+  stage.subscriptions.notify(null);
   nodes.asked.length = 0;
   await stage.fireAlarm();
   expect(nodes.asked.filter(isQuery("names"))).toHaveLength(8 * 2);

@@ -95,9 +95,9 @@ export class Stage<B extends Backend = MemoryBackend> {
   /** By default a creator pays for its creation, and the owner of the cluster for all else. */
   operate(
     operation: Operation,
-    payer = "prefix" in operation ? operation.prefix : "",
+    tenant = "prefix" in operation ? operation.prefix : "",
   ): Promise<OperationReply> {
-    return this.subscriptions.operate({ ...operation, payer });
+    return this.subscriptions.operate({ ...operation, tenant });
   }
 
   /** Creates a subscription with this body. */
@@ -116,7 +116,7 @@ export class Stage<B extends Backend = MemoryBackend> {
   /** Creates a stream, and reports it as its leader would. */
   async create(path: string): Promise<void> {
     await this.backend.command(createCommand(path));
-    this.subscriptions.tell([path]);
+    this.subscriptions.notify([path]);
   }
 
   /** Appends a record without reporting it. Creates the stream if it does not exist. */
@@ -129,7 +129,7 @@ export class Stage<B extends Backend = MemoryBackend> {
 
   async append(path: string): Promise<void> {
     await this.appendSilently(path);
-    this.subscriptions.tell([path]);
+    this.subscriptions.notify([path]);
   }
 
   /** The records of a stream, as JSON. */

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { Turns } from "../../src/dispatcher/registry.ts";
+import { KeyedMutex } from "../../src/dispatcher/registry.ts";
 import type { Operation } from "../../src/protocol/subscriptions/operation.ts";
 import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import { Stage } from "./stage.ts";
@@ -96,7 +96,7 @@ describe("a subscription whose turn is taken", () => {
   it("is not saved as checked while its look is in progress", async () => {
     const endTurn = await takeTurn();
     await stage.appendSilently("a/1");
-    stage.subscriptions.tell(null);
+    stage.subscriptions.notify(null);
     await stage.fireAlarm();
     const asked = Promise.withResolvers<void>();
     vi.spyOn(stage.backend, "query").mockImplementationOnce(() => new Promise(() => asked.resolve()));
@@ -110,7 +110,7 @@ describe("a subscription whose turn is taken", () => {
 });
 
 it("tasks with the same key run one after the other, even if one of them fails, and hold up no others", async () => {
-  const turns = new Turns<string>();
+  const turns = new KeyedMutex<string>();
   const done: string[] = [];
   const step = (name: string, ticks: number) => async () => {
     for (let i = 0; i < ticks; i += 1) await Promise.resolve();
@@ -126,5 +126,5 @@ it("tasks with the same key run one after the other, even if one of them fails, 
   ]);
   expect(done).toEqual(["d", "a", "b", "c"]);
   expect(results.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled", "fulfilled"]);
-  expect(turns.isTaken("one")).toBe(false);
+  expect(turns.isLocked("one")).toBe(false);
 });

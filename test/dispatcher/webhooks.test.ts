@@ -107,7 +107,7 @@ describe("a webhook", () => {
     await stage.pass(86_400_000);
     expect([stage.alarmAt, receiver.received.length]).toEqual([null, 10]);
     // Something that happens elsewhere does not count.
-    stage.subscriptions.tell(null);
+    stage.subscriptions.notify(null);
     await stage.pass(86_400_000);
     expect(receiver.received).toHaveLength(10);
     await stage.append("events/a");
@@ -283,7 +283,7 @@ describe("a delivery that fails", () => {
       stage.evict();
       stage.alarmAt = null;
       // After a restart it knows the earlier failures, and waits for the rest of the time.
-      stage.subscriptions.tell(["events/a"]);
+      stage.subscriptions.notify(["events/a"]);
       await stage.pass(delayMs - 1);
       expect(receiver.received).toHaveLength(failures + 1);
       await stage.pass(1);

@@ -1,7 +1,7 @@
 import type { Outcome } from "../../core/log/outcome.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
-import { positionAt, type ReaderPosition, type SocketTerms } from "../../protocol/sessions/protocol.ts";
+import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
 import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
@@ -28,7 +28,7 @@ export interface ShardNode extends AskableNode {
  * refuses a name, a fork may still live here under that name. So the session asks again, with a slot of this shard. That is safe
  * only because a session never creates a log.
  */
-export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketTerms): AskableNode {
+export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketContext): AskableNode {
   const header = { ...(tenant && { tenant }), ...(limits && { limits }) };
   const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };

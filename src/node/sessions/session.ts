@@ -23,7 +23,7 @@ import {
   type ReaderEnd,
   readerOf,
   type SessionState,
-  type SocketTerms,
+  type SocketContext,
   sessionLimits,
 } from "../../protocol/sessions/protocol.ts";
 import { costMs, type PermitPool } from "../../protocol/transport/rate-limiter.ts";
@@ -84,7 +84,7 @@ export class Session implements ReaderSession {
   readonly #wire: Wire;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
-  readonly #fixed: SocketTerms;
+  readonly #fixed: SocketContext;
   readonly #readers: SessionReaders;
   readonly #appends: AppendQueue;
   /** The most characters of a message. Only appends are long. */

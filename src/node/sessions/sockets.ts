@@ -1,4 +1,4 @@
-import { isInUse } from "../../protocol/http/scope.ts";
+import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { pingText, pongText } from "../../protocol/sessions/messages.ts";
 import {

@@ -39,15 +39,19 @@ const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte < 0x20 || byte === quote || byte === backslash ? 0 : 1,
 );
 
-/** The end of any value. `room` is how deep its arrays and objects may be nested. */
-export function valueEnd(bytes: Uint8Array, at: number, room: number): number {
+/** The end of any value. `depthMax` is how deep its arrays and objects may be nested. */
+export function valueEnd(bytes: Uint8Array, at: number, depthMax: number): number {
   switch (bytes[at]) {
     case quote:
       return stringEnd(bytes, at);
     case openObject:
-      return room === 0 ? none : partsEnd(bytes, at, closeObject, (part) => memberEnd(bytes, part, room - 1));
+      return depthMax === 0
+        ? none
+        : partsEnd(bytes, at, closeObject, (part) => memberEnd(bytes, part, depthMax - 1));
     case openArray:
-      return room === 0 ? none : partsEnd(bytes, at, closeArray, (part) => valueEnd(bytes, part, room - 1));
+      return depthMax === 0
+        ? none
+        : partsEnd(bytes, at, closeArray, (part) => valueEnd(bytes, part, depthMax - 1));
     case 0x74:
       return literalEnd(bytes, at, "true");
     case 0x66:
@@ -133,9 +137,9 @@ export function partsEnd(
   }
 }
 
-function memberEnd(bytes: Uint8Array, at: number, room: number): number {
+function memberEnd(bytes: Uint8Array, at: number, depthMax: number): number {
   const value = valueOfMember(bytes, at);
-  return value === none ? none : valueEnd(bytes, value, room);
+  return value === none ? none : valueEnd(bytes, value, depthMax);
 }
 
 /** The start of a member's value. The member's name is at `at`. */

@@ -5,8 +5,8 @@ import {
   TOKEN_LENGTH_MAX,
 } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
+import { clusterNamePattern, clusterNameRule } from "./cluster-name.ts";
 import { producerIdPattern } from "./producer-id.ts";
-import { clusterNamePattern, clusterNameRule } from "./scope.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
 

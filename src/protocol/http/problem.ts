@@ -59,3 +59,9 @@ export function problemResponse(problem: Problem, prefix?: string): Response {
   if (retryAfterS !== undefined) headers.set("Retry-After", String(retryAfterS));
   return new Response(JSON.stringify(problemBody(problem, prefix)), { status, headers });
 }
+
+/** The problem in an answer of `problemResponse`, without its headers. */
+export async function problemIn(response: Response): Promise<Problem> {
+  const { type, detail, title: _, status: __, ...members } = (await response.json()) as ProblemOutput;
+  return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
+}

@@ -1,6 +1,5 @@
 import { extendZodWithOpenApi } from "@asteasolutions/zod-to-openapi";
-import type { z } from "zod";
-import { ZodType } from "zod";
+import { ZodType, type z } from "zod";
 
 /**
  * Zod, with `.openapi()`, which describes a schema in the OpenAPI document. Import it as a namespace. Then a bundle has only the

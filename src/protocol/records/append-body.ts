@@ -1,8 +1,8 @@
 import { viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
 import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../core/log/records.ts";
-import { decodeText, isUtf8, parseJson } from "../http/json-text.ts";
 import { mediaTypes, parseMediaType } from "../http/media-type.ts";
+import { decodeText, isUtf8, parseJson } from "../http/parse-json.ts";
 import { Problem } from "../http/problem.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";

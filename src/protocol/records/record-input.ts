@@ -13,7 +13,7 @@ import {
   scanRecord,
   valueEnd,
 } from "../http/json-scanner.ts";
-import { isUtf8 } from "../http/json-text.ts";
+import { isUtf8 } from "../http/parse-json.ts";
 import { Problem } from "../http/problem.ts";
 import * as z from "../http/zod.ts";
 

@@ -2,8 +2,14 @@ import type { Appended } from "../../core/log/outcome.ts";
 import * as z from "../http/zod.ts";
 
 export const appendedExample = {
-  ...{ start: 0, end: 2, tail: 2, index: 3, term: 1, timestamp: 1_767_225_600_000 },
-  ...{ duplicate: false, closed: false },
+  start: 0,
+  end: 2,
+  tail: 2,
+  index: 3,
+  term: 1,
+  timestamp: 1_767_225_600_000,
+  duplicate: false,
+  closed: false,
 };
 
 /** Where the records of an append are. */

@@ -2,8 +2,7 @@ import { ByteWriter } from "../../core/log/bytes.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { Page } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
-import type { ReaderEnd, ReaderPosition } from "./protocol.ts";
-import { type SocketKind, sessionLimits } from "./protocol.ts";
+import { type ReaderEnd, type ReaderPosition, type SocketKind, sessionLimits } from "./protocol.ts";
 
 /** The first message of a session: the limits for its client. */
 export const welcomeText = textOf({

@@ -1,6 +1,5 @@
 import type { LogId, Seq } from "../../core/log/types.ts";
-import type { Index } from "../../core/raft/types.ts";
-import { toIndex } from "../../core/raft/types.ts";
+import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { Grant } from "../auth/grant.ts";
 import type { FoundPage } from "../transport/answers.ts";
 import type { RequestHeader } from "../transport/requests.ts";
@@ -55,7 +54,7 @@ export const closeCodes = {
 export type SocketKind = "session" | "follow" | "events" | "watch";
 
 /** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
-export interface SocketTerms extends Omit<RequestHeader, "slot"> {
+export interface SocketContext extends Omit<RequestHeader, "slot"> {
   readonly kind: SocketKind;
   /** The name of the cluster, as problems have it. */
   readonly cluster: string;
@@ -68,7 +67,7 @@ export interface SocketTerms extends Omit<RequestHeader, "slot"> {
 }
 
 /** What the Worker tells the node about a socket, after it has checked the token. */
-export interface SocketOpening extends SocketTerms {
+export interface SocketOpening extends SocketContext {
   /** The sub-protocol to agree on; null if the client named none. */
   readonly protocol: string | null;
   /** Where the one live reader begins; null in a session. */
@@ -81,7 +80,7 @@ export interface SavedReader extends ReaderPosition {
 }
 
 /** All that a session needs after the object has lost its memory. Stored with the socket. */
-export interface SessionState extends SocketTerms {
+export interface SessionState extends SocketContext {
   readonly readers: readonly SavedReader[];
 }
 
@@ -89,7 +88,7 @@ export interface SessionState extends SocketTerms {
 export const ONLY_READER = 0;
 
 /** The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once. */
-export const readerOf = ({ kind, tenant = "" }: SocketTerms): string => (kind === "watch" ? "" : tenant);
+export const readerOf = ({ kind, tenant = "" }: SocketContext): string => (kind === "watch" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

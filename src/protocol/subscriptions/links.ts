@@ -111,7 +111,7 @@ function kept({ links }: Subscription, { ends, gap }: Look): readonly Link[] {
 }
 
 /** The links as a wake reports them: with their current tails, and without trimmed records, which nobody can read. */
-export function told(links: readonly Link[], ends: EndsByPath): readonly Link[] {
+export function asReported(links: readonly Link[], ends: EndsByPath): readonly Link[] {
   return links.map((link) => {
     const { earliest, tail } = ends.get(link.path) ?? { earliest: 0, tail: link.acked };
     return { ...link, acked: Math.max(link.acked, earliest), tail };
@@ -129,7 +129,7 @@ export function isPending(link: Link, ends: StreamEnds | undefined): boolean {
 }
 
 /** Whether a stream has records that no wake has reported, and that were not acknowledged. */
-export function hasUntold(links: readonly Link[], ends: EndsByPath): boolean {
+export function hasUnreported(links: readonly Link[], ends: EndsByPath): boolean {
   return links.some((link) => {
     const stream = ends.get(link.path);
     return isPending(link, stream) && (stream?.tail ?? 0) > link.tail;

@@ -14,9 +14,9 @@ export type Operation =
   | (WakeRequest & { readonly kind: "release" });
 
 /** An operation as the dispatcher gets it. */
-export type PaidOperation = Operation & {
+export type TenantOperation = Operation & {
   /** The tenant whose quota pays for the operation. */
-  readonly payer: string;
+  readonly tenant: string;
 };
 
 /** An operation that could be undone by a late copy of an older operation. */

@@ -6,7 +6,9 @@ const generation = z.int().min(0).describe("Counts the subscription's wakes.");
 const wakeId = z.string().describe("No other wake ever has this id.");
 
 const streamExample = {
-  ...{ path: "mail/1", link_type: "glob", has_pending: true },
+  path: "mail/1",
+  link_type: "glob",
+  has_pending: true,
   acked_offset: "0000000000000000_0000000000000000",
   tail_offset: "0000000000000001_0000000000000000",
 };
@@ -33,9 +35,16 @@ const signing = z
   .describe("The key that signs its calls (see `jwks.json`).");
 
 const example = {
-  ...{ id: "mailer", type: "pull-wake", pattern: "mail/*", streams_complete: true },
-  ...{ webhook: null, wake_stream: "wake/pool", lease_ttl_ms: 30_000 },
-  ...{ created_at: "2026-01-01T00:00:00.000Z", status: "active", description: null },
+  id: "mailer",
+  type: "pull-wake",
+  pattern: "mail/*",
+  streams_complete: true,
+  webhook: null,
+  wake_stream: "wake/pool",
+  lease_ttl_ms: 30_000,
+  created_at: "2026-01-01T00:00:00.000Z",
+  status: "active",
+  description: null,
 };
 
 /** A subscription, as shown to clients (§6.3). */

@@ -40,7 +40,7 @@ export function mintToken(
  * The tenant whose quota pays for requests with this token. Nothing revokes a token, so the old tokens of a tenant use a separate
  * quota, under a name that can't be a prefix. Otherwise any former worker could always slow its tenant down.
  */
-export function payerOf({ prefix, until }: Claims, now: number): string {
+export function chargedTenant({ prefix, until }: Claims, now: number): string {
   return now > until + oldAfterMs ? `${prefix}\0old wakes` : prefix;
 }
 

@@ -1,5 +1,13 @@
 import { isInForce } from "../../core/log/metadata.ts";
-import { allAcked, type EndsByPath, hasUntold, isPending, type Look, relinked, told } from "./links.ts";
+import {
+  allAcked,
+  asReported,
+  type EndsByPath,
+  hasUnreported,
+  isPending,
+  type Look,
+  relinked,
+} from "./links.ts";
 import type { Link, Retry, Subscription, Wake, WakeRef } from "./state.ts";
 
 /**
@@ -33,7 +41,7 @@ export function looked(subscription: Subscription, look: Look, wakeId: string, n
   if (subscription.wake !== null || isHeldBack(subscription, now)) return subscription;
   const current = relinked(subscription, look);
   const stream = firstPending(current.links, look.ends);
-  if (stream !== null && isStopped(subscription.retry) && !hasUntold(current.links, look.ends))
+  if (stream !== null && isStopped(subscription.retry) && !hasUnreported(current.links, look.ends))
     return subscription;
   if (stream !== null) return woken(current, stream, look.ends, wakeId, now);
   // The work that has failed may be in the gap.
@@ -55,7 +63,7 @@ export function woken(
   const lease = type === "webhook" ? { holder: null, until: now + leaseTtlMs } : null;
   return {
     ...subscription,
-    links: told(subscription.links, ends),
+    links: asReported(subscription.links, ends),
     generation: subscription.generation + 1,
     wake: { id: wakeId, stream, at: now, isDelivered: false, hasProgress: false, lease },
   };

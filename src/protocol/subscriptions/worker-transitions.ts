@@ -1,5 +1,12 @@
 import { parseOffset } from "../http/stream-offset.ts";
-import { allAcked, type EndsByPath, isOfEarlierIncarnation, type Look, relinked, told } from "./links.ts";
+import {
+  allAcked,
+  asReported,
+  type EndsByPath,
+  isOfEarlierIncarnation,
+  type Look,
+  relinked,
+} from "./links.ts";
 import { fenced, Refusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
 import { afterDelivery, firstPending, looked, nextRetry, wakeNamed, woken } from "./wake-transitions.ts";
@@ -43,7 +50,7 @@ export function claimed(
   const stream = firstPending(current.links, look.ends);
   // A worker that finds no work will not come back for this wake, so later work needs a new wake.
   if (stream === null) return wake === null ? subscription : { ...subscription, wake: null, retry: null };
-  const base = { ...current, links: told(current.links, look.ends) };
+  const base = { ...current, links: asReported(current.links, look.ends) };
   const awake = wake === null ? woken(base, stream, look.ends, wakeId, now) : base;
   return leased({ ...awake, retry: afterDelivery(awake.retry) }, worker, now);
 }

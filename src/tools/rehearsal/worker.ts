@@ -8,7 +8,7 @@ import { timingSafeEqual } from "hono/utils/buffer";
 import { Timberline } from "../../client/timberline.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { NodeEnv } from "../../node/timberline-node.ts";
-import { clusterNameFrom } from "../../protocol/http/scope.ts";
+import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";
 import { locations, type Region } from "../../routing/regions.ts";

@@ -1,18 +1,16 @@
 import type { Context, Hono, MiddlewareHandler } from "hono";
 import { getPath } from "hono/utils/url";
 import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
-import { isStreamPath } from "../../protocol/http/scope.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
 import { hideQueryToken } from "../auth/credential.ts";
+import { settleAccount } from "../http/account.ts";
 import { Admission } from "../http/admission.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { finishBody } from "../http/body.ts";
 import { crossOrigin, methodsAt, nativeCors } from "../http/cross-origin.ts";
-import { ApiRouter, LazyApp } from "../http/lazy-app.ts";
-import { routesIn } from "../http/lazy-routes.ts";
+import { ApiRouter, isStreamPath, LazyApp, routesIn } from "../http/lazy-app.ts";
 import { guardSiteLogin, refuseForeignPages } from "../http/origins.ts";
-import { settleAccount } from "../http/payer.ts";
 import { logRequests } from "../http/request-log.ts";
 
 const log = "/v1/logs/{log}";

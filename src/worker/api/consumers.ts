@@ -25,7 +25,7 @@ import {
 } from "../../routing/context.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { json, noLog, noWrite, queryWith, route } from "../http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../http/request-parts.ts";
+import { cursorOf, cursorOutput, listQuery } from "../http/query-and-headers.ts";
 import { header } from "../reading/page-header-docs.ts";
 
 /** The body that moves, leases or releases a consumer. */

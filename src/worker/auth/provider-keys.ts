@@ -14,7 +14,7 @@ export const keyTimes = {
   /** The pause between two attempts while no key is known. */
   firstAgainMs: 1_000,
   /** How often a request checks whether another request's attempt has ended. */
-  lookMs: 50,
+  pollMs: 50,
 } as const;
 
 /** The largest answer that is read, bytes. */
@@ -24,7 +24,7 @@ const answerBytesMax = 262_144;
 const publicTypes: readonly string[] = ["RSA", "EC", "OKP"];
 
 /** The clock and `fetch` to use. */
-export interface Surroundings {
+export interface ProviderDeps {
   fetch(url: string, init: RequestInit): Promise<Response>;
   /** Ms since the epoch. */
   now(): number;
@@ -46,20 +46,20 @@ interface Attempt {
  */
 export class ProviderKeys {
   readonly #url: string;
-  readonly #around: Surroundings;
+  readonly #deps: ProviderDeps;
   #keys: ReturnType<typeof createLocalJWKSet> | null = null;
   #fetchedAt = Number.NEGATIVE_INFINITY;
   #last: Attempt = { since: Number.NEGATIVE_INFINITY, hasEnded: true };
 
-  constructor(url: string, around: Surroundings) {
+  constructor(url: string, deps: ProviderDeps) {
     this.#url = url;
-    this.#around = around;
+    this.#deps = deps;
   }
 
   /** The key of a token. Throws `JWKSNoMatchingKey`, and the problem `unavailable` if no keys were ever fetched. */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
     if (this.#keys === null) await this.#renewed();
-    else if (this.#around.now() >= this.#fetchedAt + keyTimes.freshMs) await this.#renew();
+    else if (this.#deps.now() >= this.#fetchedAt + keyTimes.freshMs) await this.#renew();
     const known = this.#known();
     try {
       return await known(header, token);
@@ -78,13 +78,13 @@ export class ProviderKeys {
   /** Renews the keys, or waits up to `fetchMs` while another request renews them. */
   async #renewed(): Promise<void> {
     await this.#renew();
-    while (this.#isFetching()) await this.#around.sleep(keyTimes.lookMs);
+    while (this.#isFetching()) await this.#deps.sleep(keyTimes.pollMs);
   }
 
   /** Fetches the keys if a fetch is due. If it fails, the known keys stay. */
   async #renew(): Promise<void> {
     if (!this.#isDue()) return;
-    const attempt = { since: this.#around.now(), hasEnded: false };
+    const attempt = { since: this.#deps.now(), hasEnded: false };
     this.#last = attempt;
     try {
       const keys = createLocalJWKSet(await this.#fetched());
@@ -100,7 +100,7 @@ export class ProviderKeys {
   }
 
   #isFetching(): boolean {
-    return !this.#last.hasEnded && this.#around.now() < this.#last.since + keyTimes.fetchMs;
+    return !this.#last.hasEnded && this.#deps.now() < this.#last.since + keyTimes.fetchMs;
   }
 
   /** An attempt that has not ended within `fetchMs` is ignored: its request is gone. */
@@ -108,14 +108,14 @@ export class ProviderKeys {
     const { since, hasEnded } = this.#last;
     if (!hasEnded) return !this.#isFetching();
     const againMs = this.#keys === null ? keyTimes.firstAgainMs : keyTimes.againMs;
-    return this.#around.now() >= since + againMs;
+    return this.#deps.now() >= since + againMs;
   }
 
   #fetched(): Promise<JSONWebKeySet> {
     return inTime(keyTimes.fetchMs, async (signal) => {
       const headers = { Accept: "application/jwk-set+json, application/json" };
       // A redirect is not followed, because its address has not been checked.
-      const response = await this.#around.fetch(this.#url, { headers, signal, redirect: "manual" });
+      const response = await this.#deps.fetch(this.#url, { headers, signal, redirect: "manual" });
       if (response.status !== 200) {
         await response.body?.cancel();
         throw new Error(`the answer has the status ${response.status}`);
@@ -130,7 +130,7 @@ export class ProviderKeys {
   }
 }
 
-const surroundings: Surroundings = {
+const runtimeDeps: ProviderDeps = {
   fetch: (url, init) => fetch(url, init),
   now: () => Date.now(),
   sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
@@ -141,7 +141,7 @@ const all = new Map<string, ProviderKeys>();
 
 /** The keys that are published at an address. All requests of this isolate share them. */
 export function providerKeys(url: string): ProviderKeys {
-  const known = all.get(url) ?? new ProviderKeys(url, surroundings);
+  const known = all.get(url) ?? new ProviderKeys(url, runtimeDeps);
   all.set(url, known);
   return known;
 }

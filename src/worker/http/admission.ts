@@ -5,10 +5,9 @@ import { costMs, RateLimiter, tenantQuotaOf } from "../../protocol/transport/rat
 import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
+import { accounts, WorkingSet, workingSets } from "./account.ts";
 import type { AppEnv } from "./app-env.ts";
-import type { Sender } from "./held-bytes.ts";
-import { heldBytesOf } from "./held-bytes.ts";
-import { payers, WorkingSet, workingSets } from "./payer.ts";
+import { heldBytesOf, type Sender } from "./held-bytes.ts";
 
 /** A request that would wait longer than this is refused, ms. */
 const waitMsMax = 5_000;
@@ -55,10 +54,10 @@ export class Admission {
     if (tenant === "") return;
     const sender = { tenant, address };
     workingSets.set(raw, new WorkingSet(raw, held.permit(sender)));
-    payers.set(raw, {
+    accounts.set(raw, {
       payForBody: (bytes) => charge(limiters, sender, bytes * costMs.byteTaken),
       payForAnswer: (bytes) => charge(limiters, sender, bytes * costMs.byteSent),
-      async turn() {
+      async throttle() {
         const ownMs = address === undefined ? 0 : limiters.addresses.waitMs(address);
         const waitMs = Math.max(ownMs, limiters.tenants.waitMs(tenant));
         if (waitMs > 0) await world.sleep(waitMs);

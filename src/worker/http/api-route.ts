@@ -1,21 +1,20 @@
-import type { ResponseConfig } from "@asteasolutions/zod-to-openapi";
+import type { ResponseConfig, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
-import type { Grant } from "../../protocol/auth/grant.ts";
-import { decodeText, parseJson } from "../../protocol/http/json-text.ts";
+import type { Action, Grant } from "../../protocol/auth/grant.ts";
 import { parseMediaType } from "../../protocol/http/media-type.ts";
-import { errorResponses } from "../../protocol/http/openapi.ts";
+import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
 import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
+import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { Problem } from "../../protocol/http/problem.ts";
+import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { invalidBody, validated } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
 import { authorize } from "../auth/auth.ts";
-import type { AppEnv } from "./app-env.ts";
-import { contextOf } from "./app-env.ts";
+import { type AppEnv, contextOf } from "./app-env.ts";
 import { readBody } from "./body.ts";
 import type { Routes } from "./lazy-app.ts";
-import { queryOf, validatedHeaders } from "./request-parts.ts";
-import { describe, type Operation } from "./route.ts";
+import { queryOf, validatedHeaders } from "./query-and-headers.ts";
 
 /** A route of either API. It adds itself to the app, with the method and path that its table gives it: see `routesIn`. */
 export type Route = (
@@ -131,3 +130,43 @@ export function binary(description?: string) {
 /** The problems of any request to an existing log, and of any write to one. */
 export const noLog = ["log-not-found", "log-gone"] as const;
 export const noWrite = [...noLog, "log-incomplete"] as const;
+
+/** One operation of the OpenAPI document. */
+export interface Operation extends Omit<RouteConfig, "request"> {
+  readonly params?: z.ZodObject;
+  readonly query?: z.ZodObject | null;
+  readonly headers?: z.ZodObject;
+  /** A small JSON body. If the schema is optional, the body may be missing. */
+  readonly body?: z.ZodType;
+  /** The action that the token must allow on the log in the path, or the operation's own check. */
+  readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
+  /** The problems of this operation, besides the problems of any request. */
+  readonly problems?: readonly ProblemName[];
+  /** Describes the body in the document, if the handler reads the body itself. */
+  readonly content?: NonNullable<NonNullable<RouteConfig["request"]>["body"]>;
+}
+
+/** Adds an operation to the document. */
+export function describe(routes: Routes, operation: Operation): void {
+  routes.descriptions.push((document) => document.registerPath(described(operation)));
+}
+
+function described(operation: Operation): RouteConfig {
+  const { params, query, headers, body, content, allows, problems = [], ...config } = operation;
+  const requestBody = body === undefined ? content : bodyContent(body);
+  const request = {
+    ...(params && { params }),
+    ...(query && { query }),
+    ...(headers && { headers }),
+    ...(requestBody && { body: requestBody }),
+  };
+  const responses = { ...problemResponses(problems), ...config.responses };
+  const security = typeof allows === "string" ? { security: [{ bearer: [allows] }] } : {};
+  return { ...security, ...config, request, responses };
+}
+
+function bodyContent(schema: z.ZodType): NonNullable<Operation["content"]> {
+  if (!(schema instanceof z.ZodOptional))
+    return { required: true, content: { "application/json": { schema } } };
+  return { content: { "application/json": { schema: schema.unwrap() as z.ZodType } } };
+}

@@ -5,7 +5,7 @@ import type { Env } from "../../protocol/platform/env.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
 import { locationOf } from "../../routing/regions.ts";
 import type { Call, World } from "../../routing/world.ts";
-import { workingSets } from "./payer.ts";
+import { workingSets } from "./account.ts";
 
 /** The Hono environment of the Worker's routes. */
 export interface AppEnv {

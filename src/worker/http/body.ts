@@ -4,7 +4,7 @@ import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
 import { chunkBytesMin } from "../../protocol/http/bounded-text.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { within } from "../../protocol/transport/time.ts";
-import { payers, SMALL_BYTES, workingSets } from "./payer.ts";
+import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 
 /** How long a body may take to arrive, ms. */
 export const BODY_TIMEOUT_MS = 30_000;
@@ -33,12 +33,12 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
 /** One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an attacker nothing. */
 function isReadAtOnce(request: Request): boolean {
   const declared = request.headers.get("Content-Length");
-  return declared !== null && (Number(declared) <= SMALL_BYTES || !payers.has(request));
+  return declared !== null && (Number(declared) <= SMALL_BYTES || !accounts.has(request));
 }
 
 async function readAtOnce(request: Request): Promise<Uint8Array> {
   const body = new Uint8Array(await request.arrayBuffer());
-  payers.get(request)?.payForBody(body.length);
+  accounts.get(request)?.payForBody(body.length);
   return body;
 }
 
@@ -67,7 +67,7 @@ async function readChunks(
     for (let [bytes, chunks] = [0, 1]; ; chunks += 1) {
       const { done, value } = await reader.read();
       if (done) return;
-      payers.get(request)?.payForBody(Math.max(value.length, chunkBytesMin));
+      accounts.get(request)?.payForBody(Math.max(value.length, chunkBytesMin));
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
       if (chunks > smallChunksMax + bytes / chunkBytesMin)

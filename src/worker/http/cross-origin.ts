@@ -1,6 +1,6 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
 import { cors } from "hono/cors";
-import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
+import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
 import type { AppEnv } from "./app-env.ts";
 import { type Origins, originsOf } from "./origins.ts";
 
@@ -36,7 +36,7 @@ export const nativeCors: CorsPolicy = {
   allowHeaders: [...requestHeaders, "If-Match", "MCP-Protocol-Version", "Mcp-Method", "Mcp-Name"],
   exposeHeaders: [
     ...problemHeaders,
-    ...Object.keys({ ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs }),
+    ...Object.keys({ ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs }),
   ],
   originsByDefault: null,
 };

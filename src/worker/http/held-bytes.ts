@@ -2,8 +2,8 @@ import { viewOf } from "../../core/log/bytes.ts";
 import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
+import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
-import { type Permit, SMALL_BYTES } from "./payer.ts";
 
 /** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
@@ -26,7 +26,7 @@ interface SharedBuffer {
   readonly references: Map<Sender["address"], number>;
 }
 
-interface Holding extends Sender {
+interface Reservation extends Sender {
   readonly drop: () => void;
   /** What it holds beside `shared`. */
   bytes: number;
@@ -44,7 +44,7 @@ export class HeldBytes {
   /** A shared buffer counts for each of its addresses, so the total of this pool means nothing. */
   readonly #addresses = new PermitPool(HELD_BYTES_MAX);
   /** The permits that hold bytes now. */
-  readonly #holdings = new Set<Holding>();
+  readonly #reservations = new Set<Reservation>();
   /** The newest buffer with each key. So an answer is compared with one buffer at most. */
   readonly #buffers = new Map<string, SharedBuffer>();
   readonly #clock: Clock;
@@ -60,29 +60,29 @@ export class HeldBytes {
 
   /** Opens an empty permit. `drop` is called if it expires. */
   permit({ tenant, address }: Sender, drop: () => void = () => {}): Permit {
-    const holding = { tenant, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
+    const permit = { tenant, address, drop, bytes: 0, shared: null, expiresAt: 0, isClosed: false };
     return {
-      hold: (bytes) => this.#hold(holding, bytes),
-      share: (bytes) => this.#share(holding, bytes),
-      close: () => this.#close(holding),
+      hold: (bytes) => this.#hold(permit, bytes),
+      share: (bytes) => this.#share(permit, bytes),
+      close: () => this.#close(permit),
     };
   }
 
-  #hold(holding: Holding, bytes: number): boolean {
-    if (holding.isClosed) return false;
-    holding.expiresAt = this.#clock.now() + stallMsMax;
-    if (holding.shared !== null && bytes > 0) return true;
+  #hold(permit: Reservation, bytes: number): boolean {
+    if (permit.isClosed) return false;
+    permit.expiresAt = this.#clock.now() + stallMsMax;
+    if (permit.shared !== null && bytes > 0) return true;
     // A larger answer counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
-    const more = counted - holding.bytes;
-    if (more > 0 && !this.#findRoom(() => this.#fits(holding, more, more))) return false;
-    this.#resize(holding, counted);
+    const more = counted - permit.bytes;
+    if (more > 0 && !this.#reclaimUntil(() => this.#fits(permit, more, more))) return false;
+    this.#resize(permit, counted);
     return true;
   }
 
-  #share(holding: Holding, bytes: Uint8Array): Uint8Array | null {
-    if (!this.#hold(holding, 0)) return null;
-    const { tenant, address } = holding;
+  #share(permit: Reservation, bytes: Uint8Array): Uint8Array | null {
+    if (!this.#hold(permit, 0)) return null;
+    const { tenant, address } = permit;
     const key = `${bytes.length} ${bytes.subarray(0, 64)} ${tenant}`;
     const known = this.#buffers.get(key);
     const same = known !== undefined && isEqual(known.bytes, bytes) ? known : null;
@@ -90,16 +90,16 @@ export class HeldBytes {
     const ofTenant = (): number => (references.size > 0 ? 0 : sizeOf(bytes));
     const ofAddress = (): number => (references.has(address) ? 0 : sizeOf(bytes));
     // Each reader also has one piece of its own in the runtime.
-    const fits = () => this.#fits(holding, ofTenant() + SMALL_BYTES, ofAddress() + SMALL_BYTES);
-    if (!this.#findRoom(fits)) return null;
-    this.#resize(holding, SMALL_BYTES);
+    const fits = () => this.#fits(permit, ofTenant() + SMALL_BYTES, ofAddress() + SMALL_BYTES);
+    if (!this.#reclaimUntil(fits)) return null;
+    this.#resize(permit, SMALL_BYTES);
     this.#tenants.take(tenant, ofTenant());
     if (address !== undefined) this.#addresses.take(address, ofAddress());
     references.set(address, (references.get(address) ?? 0) + 1);
     // `bytes` may be a view on a much larger buffer.
-    holding.shared = same ?? { key, bytes: bytes.slice(), references };
-    this.#buffers.set(key, holding.shared);
-    return holding.shared.bytes;
+    permit.shared = same ?? { key, bytes: bytes.slice(), references };
+    this.#buffers.set(key, permit.shared);
+    return permit.shared.bytes;
   }
 
   /** The rule of `PermitPool` holds for an address too: it never takes more than it leaves to the rest of its tenant. */
@@ -108,36 +108,36 @@ export class HeldBytes {
     return this.#tenants.hasRoom(tenant, ofTenant + left);
   }
 
-  #findRoom(fits: () => boolean): boolean {
+  #reclaimUntil(fits: () => boolean): boolean {
     if (fits()) return true;
     const now = this.#clock.now();
-    for (const holding of this.#holdings) {
-      if (holding.expiresAt > now) continue;
-      this.#close(holding);
-      holding.drop();
+    for (const permit of this.#reservations) {
+      if (permit.expiresAt > now) continue;
+      this.#close(permit);
+      permit.drop();
     }
     return fits();
   }
 
-  #close(holding: Holding): void {
-    holding.isClosed = true;
-    this.#resize(holding, 0);
+  #close(permit: Reservation): void {
+    permit.isClosed = true;
+    this.#resize(permit, 0);
   }
 
-  #resize(holding: Holding, bytes: number): void {
-    if (bytes === holding.bytes) return;
-    const { tenant, address, shared } = holding;
-    if (shared !== null) this.#release(holding, shared);
+  #resize(permit: Reservation, bytes: number): void {
+    if (bytes === permit.bytes) return;
+    const { tenant, address, shared } = permit;
+    if (shared !== null) this.#release(permit, shared);
     this.#tenants.take(tenant, bytes);
-    this.#tenants.giveBack(tenant, holding.bytes);
+    this.#tenants.giveBack(tenant, permit.bytes);
     if (address !== undefined) {
       this.#addresses.take(address, bytes);
-      this.#addresses.giveBack(address, holding.bytes);
+      this.#addresses.giveBack(address, permit.bytes);
     }
-    holding.bytes = bytes;
-    holding.shared = null;
-    if (bytes > 0) this.#holdings.add(holding);
-    else this.#holdings.delete(holding);
+    permit.bytes = bytes;
+    permit.shared = null;
+    if (bytes > 0) this.#reservations.add(permit);
+    else this.#reservations.delete(permit);
   }
 
   #release({ tenant, address }: Sender, shared: SharedBuffer): void {

@@ -3,7 +3,8 @@ import { type Handler, Hono } from "hono";
 import type { Result, Router } from "hono/router";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { TrieRouter } from "hono/router/trie-router";
-import { isStreamPath, routingPath } from "../../protocol/http/scope.ts";
+import type { Api } from "../../routing/context.ts";
+import type { Route } from "./api-route.ts";
 import type { AppEnv } from "./app-env.ts";
 
 /** Adds something to the document of the API. */
@@ -28,7 +29,7 @@ export class Routes {
 }
 
 /** Imports a module, and adds its routes. */
-export type Load = (routes: Routes) => Promise<void>;
+type Load = (routes: Routes) => Promise<void>;
 
 /**
  * An app that loads a module when the first request for one of its routes comes, or when somebody asks for the document.
@@ -84,4 +85,42 @@ export class ApiRouter<T> implements Router<T> {
   match(method: string, path: string): Result<T> {
     return (isStreamPath(path) ? this.#all : this.#native).match(method, path);
   }
+}
+
+type Method = Parameters<Route>[2]["method"];
+
+/**
+ * Adds routes to an app, which imports their module at the first request. Each route has the name under which the module exports
+ * it, which is its `operationId`.
+ */
+export function routesIn<Name extends string>(
+  load: () => Promise<Record<NoInfer<Name>, Route>>,
+  tag: string,
+  endpoints: Record<Name, `${Method} /${string}`>,
+): (app: LazyApp, api: Api) => void {
+  const all = Object.values<string>(endpoints);
+  // Hono passes a HEAD to the route of GET, and `crossOrigin` answers OPTIONS.
+  const served = all.filter((endpoint) => !/^(head|options) /.test(endpoint));
+  return (app, api) => {
+    const add = async (routes: Routes): Promise<void> => {
+      const module = await load();
+      for (const name in endpoints) {
+        const [method, path] = endpoints[name].split(" ") as [Method, string];
+        module[name](routes, api, { method, path, operationId: name, tags: [tag] });
+      }
+    };
+    app.load(served, add);
+  };
+}
+
+/** A path of the OpenAPI document, converted to the router's syntax: `{name}` is one segment, `{path}` the rest. */
+function routingPath(path: string): string {
+  return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
+}
+
+const streamPath = /^\/v1\/stream(?:\/|$)/;
+
+/** Whether a path belongs to the Durable Streams API. */
+export function isStreamPath(path: string): boolean {
+  return streamPath.test(path);
 }

@@ -74,7 +74,7 @@ export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => 
       );
   }
   await next();
-  keepApart(c);
+  sandbox(c);
 };
 
 function refused(what: string): Problem {
@@ -116,11 +116,11 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   const kept = c.res.headers.get("Cache-Control") ?? "no-store";
   c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");
   c.header("Cross-Origin-Resource-Policy", "same-origin");
-  keepApart(c);
+  sandbox(c);
 }
 
 /** Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API without a token. */
-function keepApart(c: Context): void {
+function sandbox(c: Context): void {
   const { status, headers } = c.res;
   if (status !== 101 && !headers.has("Content-Security-Policy"))
     c.header("Content-Security-Policy", "sandbox");

@@ -1,17 +1,16 @@
 import type { Context } from "hono";
 import { unpack } from "../../core/log/packed.ts";
-import type { ProblemOutput } from "../../protocol/http/openapi.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
+import { Problem, problemIn } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
-import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { within } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { assertWithin } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
+import { overMemoryQuota, workingSets } from "../http/account.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { noRoom, workingSets } from "../http/payer.ts";
 import {
   type CacheKey,
   cacheOf,
@@ -40,7 +39,7 @@ const anonymous = {
 };
 
 /** A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms. */
-const [roomPollMs, roomWaitMsMax] = [50, 5_000];
+const [permitPollMs, permitWaitMsMax] = [50, 5_000];
 
 /** The room that arriving pages leave for the answers that are made of them, bytes. */
 const spareBytes = 2 * 1_048_576;
@@ -166,26 +165,22 @@ export class CachedReader implements Pages {
   async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
     const workingSet = workingSets.get(this.#c.req.raw);
     // The runtime has the chunks of a body until it has joined them.
-    for (let ms = 0; workingSet?.tryAdd(2 * bytes, spareBytes) === false; ms += roomPollMs) {
-      if (ms >= Math.min(roomWaitMsMax, this.#options.timeout_ms)) throw noRoom();
-      await this.#api.world.sleep(roomPollMs);
+    for (let ms = 0; workingSet?.tryAdd(2 * bytes, spareBytes) === false; ms += permitPollMs) {
+      if (ms >= Math.min(permitWaitMsMax, this.#options.timeout_ms)) throw overMemoryQuota();
+      await this.#api.world.sleep(permitPollMs);
     }
     return { page: unpack(await this.#inTime(response.bytes()))[0] as Page, index };
   }
 
   #inTime<T>(answer: Promise<T>, waitMs = 0): Promise<T> {
-    const silence = (cause?: unknown) => new Problem("unavailable", "The cache did not answer.", { cause });
-    return within(this.#options.timeout_ms + waitMs, answer, silence).catch((cause: unknown) => {
-      throw silence(cause);
+    const unavailable = (cause?: unknown) =>
+      new Problem("unavailable", "The cache did not answer.", { cause });
+    return within(this.#options.timeout_ms + waitMs, answer, unavailable).catch((cause: unknown) => {
+      throw unavailable(cause);
     });
   }
 }
 
 function discard({ response }: UnreadPage): void {
   if (!response.bodyUsed) response.body?.cancel().catch(() => undefined);
-}
-
-async function problemIn(response: Response): Promise<Problem> {
-  const { type, detail, title: _, status: __, ...members } = await response.json<ProblemOutput>();
-  return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
 }

@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import { nullIfProblem, Problem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
-import { pongText } from "../../protocol/sessions/messages.ts";
+import { pingText, pongText } from "../../protocol/sessions/messages.ts";
 import {
   encodeOpening,
   positionAt,
@@ -15,7 +15,6 @@ import type { RequestContext } from "../../routing/context.ts";
 import { keepAliveMsOf } from "../../routing/hedging.ts";
 import { offeredProtocols } from "../auth/credential.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { keepAlive } from "./keep-alive.ts";
 import type { Watch } from "./page-reader.ts";
 
 /** The sub-protocol to agree on; null if the client names none. Throws the problem `upgrade-required`. */
@@ -66,4 +65,31 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
     socket.close(1000);
   };
   return { fired: firing.signal, close };
+}
+
+/** A node counts as silent when this many pings in a row have no answer. */
+const missedMax = 2;
+
+/**
+ * Pings a node on a socket that the Worker holds, once in `everyMs`. A region that hangs closes no socket, so only
+ * this tells a reader to go elsewhere. The runtime answers without waking the node. Returns a function that ends the pings.
+ */
+export function keepAlive(
+  socket: Pick<WebSocket, "addEventListener" | "send">,
+  everyMs: number,
+  onSilent: () => void,
+): () => void {
+  let missed = 0;
+  const stop = (): void => clearInterval(timer);
+  const timer = setInterval(() => {
+    missed += 1;
+    if (missed <= missedMax) return socket.send(pingText);
+    stop();
+    onSilent();
+  }, everyMs);
+  socket.addEventListener("message", () => {
+    missed = 0;
+  });
+  for (const event of ["close", "error"] as const) socket.addEventListener(event, stop);
+  return stop;
 }

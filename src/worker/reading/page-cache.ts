@@ -4,17 +4,17 @@
  */
 import { Context } from "hono";
 import { pack } from "../../core/log/packed.ts";
+import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
-import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { type Api, firstShardFor, newest } from "../../routing/context.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
+import { WorkingSet, workingSets } from "../http/account.ts";
 import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
-import { WorkingSet, workingSets } from "../http/payer.ts";
 import { type OpenWatch, PageReader } from "./page-reader.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */

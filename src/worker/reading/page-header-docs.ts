@@ -20,7 +20,7 @@ export const pageHeaderDocs = {
 };
 
 /** The headers of a page that can be cached. */
-export const keptHeaderDocs = {
+export const cacheHeaderDocs = {
   ETag: header("string", "The tag of a page that never changes, for `If-None-Match`."),
   "Cache-Control": header("string", "`private, no-cache` for a page that never changes, else `no-store`."),
   "Timberline-Crowded": header(

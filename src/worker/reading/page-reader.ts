@@ -6,8 +6,7 @@ import { type Consistency, found, type RequestContext, renew, waitWithin } from 
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
-import type { AppEnv } from "../http/app-env.ts";
-import { callOf } from "../http/app-env.ts";
+import { type AppEnv, callOf } from "../http/app-env.ts";
 
 /** How all pages of one request are read. */
 interface ReadOptions extends Consistency {
@@ -58,7 +57,7 @@ export class PageReader {
   /** The watch that is open at `#end`. */
   #watch: Watch | null = null;
 
-  /** Each page has a call of its own, so the deadline of `at` does not count. */
+  /** Each page has a call of its own, so the deadline of `ctx` does not count. */
   constructor(
     c: Context<AppEnv>,
     ctx: RequestContext,
@@ -89,7 +88,7 @@ export class PageReader {
   }
 
   /**
-   * Reads a page after the first. At the tail it only waits, and does not wake the cluster. After a wait, the caller must `close`
+   * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the caller must `close`
    * the reader. Throws as `page`.
    */
   async follow(seq: number, waitMs: number): Promise<Page> {
@@ -99,7 +98,7 @@ export class PageReader {
 
   /**
    * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut off from the
-   * cluster, and would then hear of no new records.
+   * shard, and would then hear of no new records.
    */
   atSameNode(call: Call): Call {
     return { ...call, preferred: this.#node };

@@ -9,7 +9,7 @@ import {
 } from "../../protocol/records/page-body.ts";
 import { isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
-import { paidBody, paidPages, payers } from "../http/payer.ts";
+import { accounts, paidBody, paidPages } from "../http/account.ts";
 
 /** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
 export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
@@ -23,7 +23,7 @@ type HeaderValues = Readonly<Record<string, string>>;
 
 function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
-  return isImmutable(asked, page) ? { ...headers, ...keptHeaders(asked, page.log) } : headers;
+  return isImmutable(asked, page) ? { ...headers, ...immutableHeaders(asked, page.log) } : headers;
 }
 
 /** The headers of every page, in every format. */
@@ -92,7 +92,7 @@ export async function longResponse(
     }
     if (after !== "") yield new TextEncoder().encode(after);
   }
-  const body = await paidPages(request, streamOf(chunks(), payers.has(request) ? 0 : 1), "break off");
+  const body = await paidPages(request, streamOf(chunks(), accounts.has(request) ? 0 : 1), "break off");
   return new Response(body, { headers: headersOf(asked, whole, index) });
 }
 
@@ -121,7 +121,7 @@ function isImmutable({ from }: AskedPage, { next, tail }: Page): boolean {
  * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't check tokens. `no-cache`,
  * because the page must not outlive its records. `Vary` separates formats and tokens.
  */
-export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
+export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
   return {
     "Cache-Control": "private, no-cache",
     Vary: "Accept, Authorization",
@@ -130,7 +130,7 @@ export function keptHeaders(asked: AskedPage, log: LogId): HeaderValues {
 }
 
 /** The incarnation of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
-export function keptIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
+export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
   const end = `.${question(asked)}"`;
   const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
   return tag?.slice(1, -end.length) ?? null;

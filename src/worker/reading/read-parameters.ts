@@ -2,7 +2,7 @@ import { instantOf } from "../../protocol/http/instant.ts";
 import { consistencyQuery, naturalParameter } from "../../protocol/http/parameters.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { PageStart } from "../../protocol/transport/requests.ts";
-import { accessTokenQuery } from "../http/request-parts.ts";
+import { accessTokenQuery } from "../http/query-and-headers.ts";
 
 const positionPattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
 const timePrefix = "time:";

@@ -7,7 +7,7 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { execute } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
-import { headersTold } from "./header-docs.ts";
+import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
 import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
 import { streamParams, writeRefusal } from "./request.ts";
@@ -35,20 +35,20 @@ export const appendToStream = route({
   headers: appendHeaders,
   content: { content: messageDocs.given },
   responses: {
-    200: { description: "A producer's batch is committed.", headers: headersTold(...progress) },
+    200: { description: "A producer's batch is committed.", headers: documentedHeaders(...progress) },
     204: {
       description: "The append is committed, or was committed before (a producer's retry).",
-      headers: headersTold(...progress),
+      headers: documentedHeaders(...progress),
     },
     403: {
       description: "Not allowed; or a newer epoch of the producer has appended.",
-      headers: headersTold("Producer-Epoch"),
+      headers: documentedHeaders("Producer-Epoch"),
       content: problemContent,
     },
     409: {
       description:
         "The stream is closed, or has another type; a batch of the producer is missing; or the writer's sequence does not grow.",
-      headers: headersTold(
+      headers: documentedHeaders(
         "Stream-Closed",
         "Stream-Next-Offset",
         "Producer-Expected-Seq",

@@ -16,7 +16,7 @@ import { bytesRecord } from "../../protocol/records/record-input.ts";
 import { ask, execute, newest, type RequestContext } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { purge } from "../reading/page-cache.ts";
-import { headersTold } from "./header-docs.ts";
+import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders } from "./headers.ts";
 import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
 import { creationRefusal, sourceName, streamParams } from "./request.ts";
@@ -59,8 +59,11 @@ export const createStream = route({
   headers: createHeaders,
   content: { content: messageDocs.given },
   responses: {
-    200: { description: "The stream exists already, with these settings.", headers: headersTold(...end) },
-    201: { description: "The stream was created.", headers: headersTold(...end, "Location") },
+    200: {
+      description: "The stream exists already, with these settings.",
+      headers: documentedHeaders(...end),
+    },
+    201: { description: "The stream was created.", headers: documentedHeaders(...end, "Location") },
     409: {
       description:
         "A stream with other settings exists; or the source of a fork is deleted, or has another type.",

@@ -28,7 +28,7 @@ export const headerDocs = {
 };
 
 /** The documentation of the named headers. */
-export function headersTold(...names: readonly (keyof typeof headerDocs)[]) {
+export function documentedHeaders(...names: readonly (keyof typeof headerDocs)[]) {
   return Object.fromEntries(names.map((name) => [name, headerDocs[name]]));
 }
 

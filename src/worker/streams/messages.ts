@@ -12,8 +12,8 @@ import {
   unscannable,
   valueEnd,
 } from "../../protocol/http/json-scanner.ts";
-import { decodeText, parseJson } from "../../protocol/http/json-text.ts";
 import { isMediaType, parseMediaType } from "../../protocol/http/media-type.ts";
+import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";

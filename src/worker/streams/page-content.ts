@@ -42,7 +42,7 @@ function writeValue(out: ByteWriter, batch: BatchReader): void {
 }
 
 /** Text to send, and where to continue after it. */
-export interface Told {
+export interface TextChunk {
   readonly text: string;
   readonly next: StreamPosition;
 }
@@ -68,10 +68,10 @@ export class TextFlow {
     this.#skip = skip;
   }
 
-  take(page: Page): Told {
+  take(page: Page): TextChunk {
     const pieces = [...this.#held, ...this.#piecesOf(page)];
     const whole = concat(pieces.map(({ bytes }) => bytes));
-    const length = isEnd(page) ? whole.length : tellableLength(whole);
+    const length = isEnd(page) ? whole.length : sendableLength(whole);
     this.#held = after(pieces, length);
     const [first] = this.#held;
     const next = first === undefined ? { seq: page.next, byte: 0 } : { seq: first.seq, byte: first.byte };
@@ -91,7 +91,7 @@ export class TextFlow {
  * How many bytes can be sent before the next ones are known: all but an incomplete character (RFC 3629 §3), or a
  * carriage return, which may be half of a line end.
  */
-export function tellableLength(bytes: Uint8Array): number {
+export function sendableLength(bytes: Uint8Array): number {
   if (bytes.at(-1) === CARRIAGE_RETURN) return bytes.length - 1;
   const tail = bytes.subarray(-3);
   const lead = tail.findLastIndex((byte) => byte >= 0xc0);

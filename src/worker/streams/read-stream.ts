@@ -7,17 +7,17 @@ import type { Page } from "../../protocol/transport/requests.ts";
 import { describeLog, newest } from "../../routing/context.ts";
 import { authorizeReader } from "../auth/anonymous.ts";
 import { credentialOfReader } from "../auth/credential.ts";
+import { paidBody } from "../http/account.ts";
 import { route } from "../http/api-route.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { paidBody } from "../http/payer.ts";
-import { accessTokenQuery } from "../http/request-parts.ts";
+import { accessTokenQuery } from "../http/query-and-headers.ts";
 import { CachedReader } from "../reading/cached-reader.ts";
 import { openWatch } from "../reading/open-socket.ts";
 import { cacheOf, isFinal } from "../reading/page-cache.ts";
 import { header } from "../reading/page-header-docs.ts";
 import { PageReader } from "../reading/page-reader.ts";
 import { readHeaders } from "../reading/read-parameters.ts";
-import { headersTold } from "./header-docs.ts";
+import { documentedHeaders } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
@@ -68,7 +68,7 @@ export const readStream = route({
     200: {
       description: "The current messages, or the next ones.",
       headers: {
-        ...headersTold(...position, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
+        ...documentedHeaders(...position, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
         "Cache-Control": header("string", "How long it may be cached."),
       },
       content: {
@@ -83,11 +83,11 @@ export const readStream = route({
     },
     204: {
       description: "With `live=long-poll`: the stream is closed, or no message came in time.",
-      headers: headersTold(...position, "Stream-Cursor"),
+      headers: documentedHeaders(...position, "Stream-Cursor"),
     },
     304: {
       description: "The cached answer is still valid.",
-      headers: headersTold(...position, "Stream-Cursor", "ETag"),
+      headers: documentedHeaders(...position, "Stream-Cursor", "ETag"),
     },
   },
   schemas: { StreamControl: controlOutput },
@@ -112,7 +112,7 @@ export const readStream = route({
     }
     const first = await firstPage(reader, start);
     if (live === "sse") {
-      // Events through the cache end after a few pages, so only a crowd gets them.
+      // Events through the cache end after a few pages, so only anonymous readers and those of a crowded log get them.
       const isCrowd = isAnonymous || (first.isCrowded === true && cacheOf(c) !== null);
       return serverSentEvents(c, {
         ...request,
@@ -149,7 +149,7 @@ export const headStream = route({
   responses: {
     200: {
       description: "The stream.",
-      headers: headersTold("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
+      headers: documentedHeaders("Stream-Next-Offset", "Stream-Closed", "Stream-TTL", "Stream-Expires-At"),
     },
   },
   async handle({ c, params, context }) {

@@ -7,7 +7,7 @@ import type { Pages } from "../reading/page-reader.ts";
 import { entityTags } from "../reading/page-response.ts";
 import { endHeaders } from "./headers.ts";
 import { DEFAULT_TYPE, kindOf } from "./messages.ts";
-import { tellableLength } from "./page-content.ts";
+import { sendableLength } from "./page-content.ts";
 
 /** Where a read begins. */
 export interface Start {
@@ -34,7 +34,7 @@ function isPositionOfEvents(page: Page, byte: number): boolean {
   if (kindOf(page.state.contentType) !== "text") return false;
   const [first] = recordsOf(page);
   const value = first?.record.value ?? new Uint8Array();
-  return byte === value.length || byte === tellableLength(value);
+  return byte === value.length || byte === sendableLength(value);
 }
 
 /** The headers of a page (§5.6). */

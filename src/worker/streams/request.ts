@@ -7,9 +7,8 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import type { Route } from "../http/api-route.ts";
+import { describe, type Route } from "../http/api-route.ts";
 import type { AppEnv } from "../http/app-env.ts";
-import { describe } from "../http/route.ts";
 import { preflightHeaderDocs } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 
@@ -64,28 +63,27 @@ export function creationRefusal(refusal: Refusal, name: string): Problem {
 
 /** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
 export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): Problem {
+  const problem = refusalProblem(refusal, name);
+  const withHeaders = (headers: Record<string, string>) =>
+    new Problem(problem.kind, problem.message, { ...problem.options, headers });
   switch (refusal.reason) {
     case "log-closed":
-      return withHeaders(refusalProblem(refusal, name), endHeaders(refusal.tail, true));
+      return withHeaders(endHeaders(refusal.tail, true));
     case "stale-producer-epoch":
-      return withHeaders(refusalProblem(refusal, name), { "Producer-Epoch": String(refusal.epoch) });
+      return withHeaders({ "Producer-Epoch": String(refusal.epoch) });
     case "producer-sequence-gap":
       // §5.2.1: a new epoch that does not begin at 0 is an invalid request, not a gap.
       if (refusal.isNewEpoch) return invalidParameter("header", "producer-seq", "must be 0 in a new epoch");
-      return withHeaders(refusalProblem(refusal, name), {
+      return withHeaders({
         "Producer-Expected-Seq": String(refusal.expectedSeq),
         "Producer-Received-Seq": String(refusal.receivedSeq),
       });
     case "overtaken":
       // The protocol's client sends a batch again once those from the expected one on are answered. Without the header it waits for
       // batch 0, and for good if it no longer remembers that answer.
-      if (producerSeq === 0) return refusalProblem(refusal, name);
-      return withHeaders(refusalProblem(refusal, name), { "Producer-Expected-Seq": String(producerSeq - 1) });
+      if (producerSeq === 0) return problem;
+      return withHeaders({ "Producer-Expected-Seq": String(producerSeq - 1) });
     default:
-      return refusalProblem(refusal, name);
+      return problem;
   }
-}
-
-function withHeaders(problem: Problem, headers: Readonly<Record<string, string>>): Problem {
-  return new Problem(problem.kind, problem.message, { ...problem.options, headers });
 }

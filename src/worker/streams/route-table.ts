@@ -1,13 +1,11 @@
 import type { MiddlewareHandler } from "hono";
-import type { ProblemOutput } from "../../protocol/http/openapi.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { Problem, problemIn } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { problemCode } from "../../protocol/subscriptions/refusal.ts";
 import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "../http/app-env.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
-import type { LazyApp } from "../http/lazy-app.ts";
-import { routesIn } from "../http/lazy-routes.ts";
+import { type LazyApp, routesIn } from "../http/lazy-app.ts";
 import { headerDocs } from "./header-docs.ts";
 
 const stream = "/v1/stream/{path}";
@@ -91,8 +89,8 @@ const protocolErrors: MiddlewareHandler<AppEnv> = async (c, next) => {
   await next();
   const { headers, status } = c.res;
   if (headers.get("Content-Type") !== "application/problem+json") return;
-  const { type, detail: message, title: _, status: __, ...members } = await c.res.json<ProblemOutput>();
-  const code = problemCode(type.slice(type.lastIndexOf("/") + 1));
-  c.res = new Response(JSON.stringify({ error: { code, message, ...members } }), { status, headers });
+  const { kind, message, options } = await problemIn(c.res);
+  const error = { code: problemCode(kind), message, ...options.members };
+  c.res = new Response(JSON.stringify({ error }), { status, headers });
   c.header("Content-Type", "application/json");
 };

@@ -4,7 +4,7 @@ import * as z from "../../protocol/http/zod.ts";
 import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
 import type { Page } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
-import { decoder, pageBody, TextFlow, type Told } from "./page-content.ts";
+import { decoder, pageBody, type TextChunk, TextFlow } from "./page-content.ts";
 
 const encoder = new TextEncoder();
 
@@ -37,11 +37,11 @@ export class PageEvents {
    * are sent together, so that no reader gets half of the pair.
    */
   of(page: Page, cursor: number): string {
-    const { text, next } = this.#told(page);
+    const { text, next } = this.#textOf(page);
     return (text === "" ? "" : event("data", text)) + event("control", control(page, next, cursor));
   }
 
-  #told(page: Page): Told {
+  #textOf(page: Page): TextChunk {
     if (this.#kind === "text") return this.#text.take(page);
     const next = { seq: page.next, byte: 0 };
     if (isEmpty(page)) return { text: "", next };

@@ -1,22 +1,22 @@
 import type { Context } from "hono";
 import { type Action, assertAllowed, type Grant } from "../../protocol/auth/grant.ts";
-import { decodeText, parseJson } from "../../protocol/http/json-text.ts";
+import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { TIMEOUT_MS } from "../../protocol/http/parameters.ts";
+import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
 import { Problem } from "../../protocol/http/problem.ts";
-import { clusterNameFrom } from "../../protocol/http/scope.ts";
 import type * as z from "../../protocol/http/zod.ts";
 import { targetsOf } from "../../protocol/subscriptions/configuration.ts";
 import { subscriptionId } from "../../protocol/subscriptions/input.ts";
-import type { CallerKeys } from "../../protocol/subscriptions/operation.ts";
 import {
+  type CallerKeys,
   type Creation,
   isChange,
   type Operation,
-  type PaidOperation,
+  type TenantOperation,
 } from "../../protocol/subscriptions/operation.ts";
 import { Refusal } from "../../protocol/subscriptions/refusal.ts";
 import type { Subscription } from "../../protocol/subscriptions/state.ts";
-import { claimsOf, payerOf } from "../../protocol/subscriptions/tokens.ts";
+import { chargedTenant, claimsOf } from "../../protocol/subscriptions/tokens.ts";
 import { TransportError } from "../../protocol/transport/transport-error.ts";
 import { limitReached, outcomeUnknown, withLimit } from "../../routing/attempts.ts";
 import type { Api } from "../../routing/context.ts";
@@ -24,8 +24,7 @@ import { dispatcherOf } from "../../routing/jurisdiction.ts";
 import { backendOf, Store } from "../../routing/subscription-store.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
 import { credentialInHeader } from "../auth/credential.ts";
-import type { AppEnv } from "../http/app-env.ts";
-import { callOf, contextOf } from "../http/app-env.ts";
+import { type AppEnv, callOf, contextOf } from "../http/app-env.ts";
 import { readBody } from "../http/body.ts";
 
 /** How long an operation may take, ms: it reads and writes, and may repeat both. */
@@ -41,21 +40,21 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
 }
 
 /**
- * Sends an operation to the dispatcher, and returns its answer. `payer` defaults to the caller's
+ * Sends an operation to the dispatcher, and returns its answer. `tenant` defaults to the caller's
  * tenant.
  */
 export async function operate(
   c: Context<AppEnv>,
   api: Api,
   operation: Operation,
-  payer = c.get("tenant") ?? "",
+  tenant = c.get("tenant") ?? "",
 ): Promise<Response> {
   const { call, shard: cluster } = await contextOf(c, api, TIMEOUT_MS);
   const dispatcher = dispatcherOf(c.env, cluster);
   const aheadMs = isChange(operation)
     ? await readFromDispatcher("clock", dispatcher.clockAheadMs(api.world.now))
     : null;
-  const paid: PaidOperation = { ...operation, payer };
+  const paid: TenantOperation = { ...operation, tenant };
   const dated =
     aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };
   try {
@@ -172,9 +171,9 @@ export async function bearerIn(c: Context<AppEnv>, api: Api, known: KnownKeys) {
   // A worker may leave the prefix out of the id in the path.
   if (!claims?.sub.endsWith(name))
     throw new Refusal("TOKEN_INVALID", "The request carries no token of this subscription.");
-  const payer = payerOf(claims, api.world.now());
-  await c.get("admit")?.(c, payer);
-  return { id: claims.sub, token, payer };
+  const tenant = chargedTenant(claims, api.world.now());
+  await c.get("admit")?.(c, tenant);
+  return { id: claims.sub, token, tenant };
 }
 
 /** How long an isolate keeps a cluster's keys, ms. During this time the isolate may not know of a new key. */

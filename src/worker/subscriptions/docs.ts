@@ -3,9 +3,8 @@ import * as z from "../../protocol/http/zod.ts";
 import { linkedPath, subscriptionId } from "../../protocol/subscriptions/input.ts";
 import { notificationOutput, refusalOutput, wakeEventOutput } from "../../protocol/subscriptions/output.ts";
 import { type RefusalCode, refusalStatus } from "../../protocol/subscriptions/refusal.ts";
-import { json } from "../http/api-route.ts";
+import { describe, json, type Operation } from "../http/api-route.ts";
 import type { Description, Routes } from "../http/lazy-app.ts";
-import { describe, type Operation } from "../http/route.ts";
 
 /** A route of subscriptions, for the OpenAPI document. */
 export interface RouteDocs

@@ -224,11 +224,11 @@ function acknowledging(kind: "callback" | "ack", summary: string): Route {
     responses: { 200: json("The cursors have moved.", ackOutput) },
     refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED", "INVALID_OFFSET"],
     async handle(c, api, known) {
-      const { payer, ...bearer } = await bearerIn(c, api, known);
+      const { tenant, ...bearer } = await bearerIn(c, api, known);
       const { wake_id: wakeId, generation, acks, done } = await jsonBody(c, ackInput);
       const isDone = done ?? false;
       const progress = { acks: acks ?? [], isDone, isAll: isDone && !acks };
-      return operate(c, api, { kind, ...bearer, ref: { generation, wakeId }, ...progress }, payer);
+      return operate(c, api, { kind, ...bearer, ref: { generation, wakeId }, ...progress }, tenant);
     },
   });
 }
@@ -243,9 +243,9 @@ export const releaseWake = control({
   responses: { 204: { description: "Other workers can claim the work." } },
   refusals: ["TOKEN_INVALID", "SUBSCRIPTION_NOT_FOUND", "FENCED"],
   async handle(c, api, known) {
-    const { payer, ...bearer } = await bearerIn(c, api, known);
+    const { tenant, ...bearer } = await bearerIn(c, api, known);
     const { wake_id: wakeId, generation } = await jsonBody(c, wakeInput);
-    return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, payer);
+    return operate(c, api, { kind: "release", ...bearer, ref: { generation, wakeId } }, tenant);
   },
 });
 

@@ -1,7 +1,7 @@
 import { SignJWT } from "jose";
 import { describe, expect, test } from "vitest";
+import { WorkingSet } from "../../../src/worker/http/account.ts";
 import { HeldBytes } from "../../../src/worker/http/held-bytes.ts";
-import { WorkingSet } from "../../../src/worker/http/payer.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 type Headers = Record<string, string>;

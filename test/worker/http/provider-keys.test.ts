@@ -1,13 +1,13 @@
 import { errors } from "jose";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { Problem } from "../../../src/protocol/http/problem.ts";
-import { keyTimes, ProviderKeys, type Surroundings } from "../../../src/worker/auth/provider-keys.ts";
+import { keyTimes, type ProviderDeps, ProviderKeys } from "../../../src/worker/auth/provider-keys.ts";
 import { Signer } from "./signer.ts";
 
 const [one, two] = [await Signer.make("ES256", "one"), await Signer.make("ES256", "two")];
 
 /** A provider whose answers the test gives, and a clock that moves only as the test says. */
-class Scene implements Surroundings {
+class Scene implements ProviderDeps {
   time = 1_000_000;
   published: readonly Signer[] = [one];
   isDown = false;

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { LogRecord } from "../../../src/core/log/records.ts";
 import { parseOffset, type StreamPosition } from "../../../src/protocol/http/stream-offset.ts";
-import { TextFlow, tellableLength } from "../../../src/worker/streams/page-content.ts";
+import { sendableLength, TextFlow } from "../../../src/worker/streams/page-content.ts";
 import { PageEvents } from "../../../src/worker/streams/sse-events.ts";
 import { bytes, pageOf, text } from "./pages.ts";
 
@@ -32,7 +32,7 @@ describe("the number of bytes that can be sent before the next ones are known", 
     [[0xf5, 0x80], 2],
     [[0xe2, 0x61], 2],
   ])("%j: %i", (given, length) => {
-    expect(tellableLength(Uint8Array.from(given))).toBe(length);
+    expect(sendableLength(Uint8Array.from(given))).toBe(length);
   });
 });
 

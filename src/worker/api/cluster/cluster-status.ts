@@ -10,7 +10,7 @@ import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts
 /** A shard, and what its nodes report. */
 export interface ShardReport {
   readonly shard: Shard;
-  readonly seen: ShardStatus;
+  readonly status: ShardStatus;
 }
 
 /** How often a status check asks again while nodes of a new shard are not initialized, and the pause before each time, ms. */
@@ -37,39 +37,39 @@ function askMembers(
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, call, shard } = ctx;
-  let seen = await askMembers(ctx, leftMs(ctx), heard);
+  let status = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
-  for (let asks = 0; asks < retry.asksMax && hasUninitialized(seen) && leftMs(ctx) > answerMs; asks += 1) {
+  for (let asks = 0; asks < retry.asksMax && hasUninitialized(status) && leftMs(ctx) > answerMs; asks += 1) {
     await api.world.sleep(retry.pauseMs);
-    seen = await askMembers(ctx, leftMs(ctx), heard);
+    status = await askMembers(ctx, leftMs(ctx), heard);
   }
-  const sleeper = toWake(seen, shard);
+  const sleeper = toWake(status, shard);
   // No deadline: a leader that hangs may have used up the time of this call.
   if (sleeper !== undefined)
     await api.router.wake({ ...call, deadline: Number.POSITIVE_INFINITY }, shard, sleeper);
-  return seen;
+  return status;
 }
 
 /**
  * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
  * the clearing of a new shard, whose alarm may be lost.
  */
-function toWake(seen: ShardStatus, shard: Shard): NodeAddress | undefined {
-  const { leader, statuses, found } = seen;
-  const members = membersFound(seen, shard);
+function toWake(status: ShardStatus, shard: Shard): NodeAddress | undefined {
+  const { leader, statuses, found } = status;
+  const members = membersFound(status, shard);
   const sleepers = members.filter(({ id }) =>
     statuses.some(({ identity, asleep }) => asleep && identity.id === id),
   );
   const hasWork =
     leader?.split !== undefined ||
-    hasMissedRoom(seen) ||
+    isStaleFull(status) ||
     members.some(({ id }) => found.get(id) === "absent");
   if (leader !== null) return hasWork ? sleepers.find(({ id }) => id === leader.identity.id) : undefined;
   return sleepers.length > members.length / 2 ? sleepers[0] : undefined;
 }
 
 /** Whether the leader counts the storage as full although all nodes have room. Its peers free rows in their sleep, and report that only when it wakes. */
-function hasMissedRoom({ leader, statuses }: ShardStatus): boolean {
+function isStaleFull({ leader, statuses }: ShardStatus): boolean {
   const hasRoom = ({ measures }: Status): boolean =>
     measures?.storageIsExhausted === false &&
     (measures.storageBytes ?? 0) < 0.9 * (measures.storageLimitBytes ?? 0);
@@ -94,7 +94,7 @@ export async function statusOfCluster(
   const begun = new Map<string, Promise<ShardReport>>();
   const once = (shard: Shard): Promise<ShardReport> => {
     const report =
-      begun.get(shard.name) ?? statusOfShard({ ...ctx, shard }, all).then((seen) => ({ shard, seen }));
+      begun.get(shard.name) ?? statusOfShard({ ...ctx, shard }, all).then((status) => ({ shard, status }));
     begun.set(shard.name, report);
     return report;
   };

@@ -4,7 +4,12 @@ import * as z from "../../../protocol/http/zod.ts";
 const ids = z.array(z.int());
 
 export const configurationExample = {
-  ...{ index: 0, state: "stable", voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
+  index: 0,
+  state: "stable",
+  voters: [1, 2, 3],
+  outgoing: [],
+  learners: [],
+  leaving: [],
   fault_tolerance: 1,
 };
 

@@ -12,7 +12,7 @@ import { membersFound, statusOf } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, type Route, route } from "../../http/api-route.ts";
 import { contextOf } from "../../http/app-env.ts";
-import { queryOf } from "../../http/request-parts.ts";
+import { queryOf } from "../../http/query-and-headers.ts";
 import { reachShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, ms. */
@@ -95,19 +95,19 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     const { shard, erase } = validated(query, "query", queryOf(c));
     const ctx = await reachShard(await contextOf(c, api, TIMEOUT_MS), shard);
     if (id === "leader") await keepAwake(ctx);
-    const seen = await statusOfShard(ctx);
-    const node = id === "leader" ? seen.leader?.identity.id : id;
+    const status = await statusOfShard(ctx);
+    const node = id === "leader" ? status.leader?.identity.id : id;
     if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
-    const member = membersFound(seen, ctx.shard).find((candidate) => candidate.id === node);
+    const member = membersFound(status, ctx.shard).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
     await ctx.call.nodes.abort(member, erase !== undefined);
-    if (id !== "leader" || seen.leader === null) return c.body(null, 204);
+    if (id !== "leader" || status.leader === null) return c.body(null, 204);
     console.log(`Node ${node}, the leader, crashed.`);
-    const { identity, currentTerm: term } = await successor(ctx, seen.leader.currentTerm);
+    const { identity, currentTerm: term } = await successor(ctx, status.leader.currentTerm);
     console.log(`Node ${identity.id} leads now, in term ${term}.`);
     // The line end puts the next prompt of a terminal on a line of its own.
-    const told = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
-    return c.body(told, 200, { "Content-Type": "application/json" });
+    const text = `${JSON.stringify({ crashed: node, leader: identity.id, term })}\n`;
+    return c.body(text, 200, { "Content-Type": "application/json" });
   });
 };
 

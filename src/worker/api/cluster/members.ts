@@ -102,7 +102,7 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
 }
 
 /**
- * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their cluster, are not members of it, and
+ * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their shard, are not members of it, and
  * stay silent. Then the leader is asked for the change, on the condition that the configuration is still the one that the new
  * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
  */

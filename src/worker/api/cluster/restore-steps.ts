@@ -4,8 +4,8 @@ import { failureProblem } from "../../../routing/attempts.ts";
 import { execute, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
-/** The most turns of one request, and the most calls of a turn. A Worker may make only 1,000 calls. */
-const [turnsMax, callsMax] = [32, 16];
+/** The most rounds of one request, and the most calls of a round. A Worker may make only 1,000 calls. */
+const [roundsMax, callsMax] = [32, 16];
 
 /**
  * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else at least one. Some
@@ -14,28 +14,28 @@ const [turnsMax, callsMax] = [32, 16];
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
-  if (hasSeveralShards()) return inTurns(ctx, steps);
+  if (hasSeveralShards()) return inRounds(ctx, steps);
   // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.
   try {
     if ((await sendToShard(ctx, steps)).length === 0) return steps.length;
   } catch (error) {
     if (!hasSeveralShards()) throw error;
   }
-  return inTurns(ctx, steps);
+  return inRounds(ctx, steps);
 }
 
 /**
  * Takes the steps in all shards at once, up to the next one that may need an alias. Then it takes that step alone, and so on. So a
- * fork begins after all earlier steps of its source, and before all later ones. No turn begins in the second half of the time,
+ * fork begins after all earlier steps of its source, and before all later ones. No round begins in the second half of the time,
  * unless no step is done.
  */
-async function inTurns(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
+async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const halfMs = leftMs(ctx) / 2;
   let left = steps;
   let tried: RestoreCommand | undefined;
-  for (let turn = 1; left[0] !== undefined; turn += 1) {
+  for (let round = 1; left[0] !== undefined; round += 1) {
     const alone = left.findIndex(needsAlias);
-    // A step that the last turn left undone goes as any other command. So it gets its answer even if an alias is stale.
+    // A step that the last round left undone goes as any other command. So it gets its answer even if an alias is stale.
     if (alone === 0 || left[0] === tried) {
       await execute(ctx, left[0]);
       left = left.slice(1);
@@ -44,7 +44,7 @@ async function inTurns(ctx: RequestContext, steps: readonly RestoreCommand[]): P
       const end = alone === -1 ? left.length : alone;
       left = [...(await sendToHolders(ctx, left.slice(0, end))), ...left.slice(end)];
     }
-    if (left[0] !== steps[0] && (turn >= turnsMax || leftMs(ctx) < halfMs)) break;
+    if (left[0] !== steps[0] && (round >= roundsMax || leftMs(ctx) < halfMs)) break;
   }
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }

@@ -101,11 +101,11 @@ export const growthOutput = z.object({
 
 /** What the leader says of its shard's splits. Without a leader, any member's split counts. */
 export function growthOf({ leader, statuses, configuration }: ShardStatus): z.infer<typeof growthOutput> {
-  const teller =
+  const reporter =
     leader ??
     statuses.find(({ split, identity }) => split && configuration && isMember(configuration, identity.id));
-  if (teller === undefined) return {};
-  const { split, overload, clock } = teller;
+  if (reporter === undefined) return {};
+  const { split, overload, clock } = reporter;
   return {
     ...(split && {
       split: {

@@ -35,8 +35,8 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
     dispatcherOf(call.env, shard).delays(Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
   ]);
   const [shown] = reports;
-  const { statuses, leader } = shown.seen;
-  const limit = reports.find(({ seen }) => seen.limit !== undefined)?.seen.limit;
+  const { statuses, leader } = shown.status;
+  const limit = reports.find(({ status }) => status.limit !== undefined)?.status.limit;
   assertBootstrapped(reports);
   const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
@@ -58,11 +58,11 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
 
 async function reportOfOne(ctx: RequestContext, id: string): Promise<readonly [ShardReport]> {
   const there = await reachShard(ctx, id);
-  return [{ shard: there.shard, seen: await statusOfShard(there) }];
+  return [{ shard: there.shard, status: await statusOfShard(there) }];
 }
 
 function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
-  const { statuses, leader, configuration, configurationIndex } = report.seen;
+  const { statuses, leader, configuration, configurationIndex } = report.status;
   return {
     leader: leader?.identity.id ?? null,
     term: Math.max(0, ...statuses.map(({ currentTerm }) => currentTerm)),
@@ -70,10 +70,10 @@ function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
     asleep:
       leader !== null && statuses.every(({ asleep, lastIndex }) => asleep && lastIndex === leader.lastIndex),
     storage_full: leader?.measures?.storageIsFull ?? false,
-    ...(report.seen.emptiness === "lost" && { storage_lost: true }),
-    ...growthOf(report.seen),
+    ...(report.status.emptiness === "lost" && { storage_lost: true }),
+    ...growthOf(report.status),
     configuration: configuration && configurationOf({ configuration, configurationIndex }),
-    members: membersSeen(report),
+    members: memberStates(report),
   };
 }
 
@@ -93,7 +93,10 @@ const healthFacts = [
 function summaryOf(report: ShardReport): ShardOutput {
   const { members, ...others } = stateOf(report);
   const brief = members.map(({ id, region, part, state, ...facts }) => ({
-    ...{ id, region, part, state },
+    id,
+    region,
+    part,
+    state,
     ...Object.fromEntries(healthFacts.map((name) => [name, facts[name]])),
   }));
   return { id: shardIdOf(report.shard.name), ...others, members: brief };
@@ -101,13 +104,13 @@ function summaryOf(report: ShardReport): ShardOutput {
 
 /** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
 export function assertBootstrapped(reports: readonly [ShardReport, ...ShardReport[]]): void {
-  if (reports.every(({ seen }) => seen.emptiness === "new"))
+  if (reports.every(({ status }) => status.emptiness === "new"))
     throw new Problem("cluster-not-found", `The cluster ${reports[0].shard.name} is not bootstrapped yet.`);
 }
 
 /** The state of each member. */
-export const membersSeen = ({ shard, seen }: ShardReport): Member[] =>
-  membersFound(seen, shard).map((member) => memberOf(member, seen));
+export const memberStates = ({ shard, status }: ShardReport): Member[] =>
+  membersFound(status, shard).map((member) => memberOf(member, status));
 
 function memberOf(
   { id, region }: NodeAddress,
@@ -349,8 +352,15 @@ export const statusOutput = z
   })
   .openapi("ClusterStatus", {
     example: {
-      ...{ name: "main", leader: 1, term: 1, commit_index: 9, asleep: false, storage_full: false },
-      ...{ unhealthy_subscriptions: [], follows_writers: true, last_transfer: null },
+      name: "main",
+      leader: 1,
+      term: 1,
+      commit_index: 9,
+      asleep: false,
+      storage_full: false,
+      unhealthy_subscriptions: [],
+      follows_writers: true,
+      last_transfer: null,
       configuration: configurationExample,
       members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
     },

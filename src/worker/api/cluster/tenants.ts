@@ -21,14 +21,14 @@ import {
 import { dispatcherOf } from "../../../routing/jurisdiction.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../../http/request-parts.ts";
+import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
 import { countShards, statusOfCluster } from "./cluster-status.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
 
 /** How long the members and the dispatcher may take to report on the tenants, ms. */
-const seenMs = 2_000;
+const activityMs = 2_000;
 
 const tenantParams = z.object({
   prefix: logPrefix.openapi({
@@ -42,7 +42,10 @@ const count = (description: string) => z.int().describe(description);
 const example = {
   prefix: "acme:",
   limits: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
-  ...{ logs: 3, bytes: 52_480, complete: true, subscriptions: 1 },
+  logs: 3,
+  bytes: 52_480,
+  complete: true,
+  subscriptions: 1,
   activity: { work_ms: 412, requests: 2, waiting: 0, sockets: 5 },
 };
 
@@ -87,15 +90,15 @@ export const listTenants = route({
     const stored = { kind: "metadata-list", name: TENANTS_LOG, ...range } as const;
     const { result } = await ask(ctx, stored, newest);
     const entries = result.kind === "metadata-list" ? result.entries : [];
-    const seen = await seenBy(ctx, true);
-    const active = [...seen.measures.map(({ tenant }) => tenant), ...(seen.owners?.keys() ?? [])];
+    const reported = await activityOf(ctx, true);
+    const active = [...reported.measures.map(({ tenant }) => tenant), ...(reported.owners?.keys() ?? [])];
     const all = [...new Set([...active, ...entries.map(({ key }) => key)])]
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
       .sort();
     const limited = entries.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
     const page = all.slice(0, pageMax);
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
-    const tenants = (await holdingsOf(ctx, shown, newest)).map((held) => tenantOf(held, seen));
+    const tenants = (await usageOf(ctx, shown, newest)).map((usage) => tenantOf(usage, reported));
     return c.json({ tenants, cursor: all.length > pageMax ? cursorOf(page.at(-1) ?? "") : null });
   },
 });
@@ -111,9 +114,9 @@ export const getTenant = route({
   responses: { 200: json("The tenant.", tenantOutput) },
   async handle({ c, params, grant, context }) {
     const ctx = await context();
-    const holdings = await holdingsOf(ctx, [params.prefix], newest);
-    const seen = await seenBy(ctx, grant.prefix === "");
-    return c.json(holdings.map((held) => tenantOf(held, seen))[0]);
+    const usages = await usageOf(ctx, [params.prefix], newest);
+    const reported = await activityOf(ctx, grant.prefix === "");
+    return c.json(usages.map((usage) => tenantOf(usage, reported))[0]);
   },
 });
 
@@ -177,25 +180,25 @@ async function storedIn(there: RequestContext, prefix: string, fresh: Freshness)
   return { stored: entry?.key === prefix ? entry.value : null, index };
 }
 
-/** What the objects of a cluster have seen of its tenants. */
-interface Seen {
+/** What the objects of a cluster report about its tenants. */
+interface Activity {
   readonly measures: readonly TenantMeasures[];
   readonly owners: ReadonlyMap<string, number> | null;
 }
 
 /** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
-async function seenBy({ api, call, shard }: RequestContext, asksMembers: boolean): Promise<Seen> {
-  const deadline = api.world.now() + seenMs;
+async function activityOf({ api, call, shard }: RequestContext, asksMembers: boolean): Promise<Activity> {
+  const deadline = api.world.now() + activityMs;
   const [reports, owners] = await Promise.all([
     asksMembers ? statusOfCluster({ api, call: { ...call, deadline }, shard }) : [],
-    dispatcherOf(call.env, shard).owners(seenMs),
+    dispatcherOf(call.env, shard).owners(activityMs),
   ]);
-  const statuses = reports.flatMap(({ seen }) => seen.statuses);
+  const statuses = reports.flatMap(({ status }) => status.statuses);
   return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
 }
 
-function tenantOf(held: Holdings, { measures, owners }: Seen): TenantOutput {
-  const own = measures.filter(({ tenant }) => tenant === held.prefix);
+function tenantOf(usage: Usage, { measures, owners }: Activity): TenantOutput {
+  const own = measures.filter(({ tenant }) => tenant === usage.prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
     Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
   const activity = {
@@ -204,44 +207,44 @@ function tenantOf(held: Holdings, { measures, owners }: Seen): TenantOutput {
     waiting: sum("waiting"),
     sockets: sum("sockets"),
   };
-  return { ...withSubscriptions(held, owners), activity: own.length === 0 ? null : activity };
+  return { ...withSubscriptions(usage, owners), activity: own.length === 0 ? null : activity };
 }
 
 /** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
-export function withSubscriptions(held: Holdings, owners: Seen["owners"]): Omit<TenantOutput, "activity"> {
-  const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(held.prefix));
-  return { ...held, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
+export function withSubscriptions(usage: Usage, owners: Activity["owners"]): Omit<TenantOutput, "activity"> {
+  const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(usage.prefix));
+  return { ...usage, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
 }
 
 /** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
-type Holdings = Omit<TenantOutput, "subscriptions" | "activity">;
+type Usage = Omit<TenantOutput, "subscriptions" | "activity">;
 
 /**
  * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
  * for one call for each tenant of a page in each of 16 shards. Only the first call to a shard is made even beyond this number.
  */
-const partsMax = 400;
+const callsMax = 400;
 
 /** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
-export function holdingsOf(
+export function usageOf(
   ctx: RequestContext,
   prefixes: readonly string[],
   fresh: Freshness,
-): Promise<Holdings[]> {
-  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, partsMax / prefixes.length, fresh)));
+): Promise<Usage[]> {
+  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, callsMax / prefixes.length, fresh)));
 }
 
 /** The limits are those of the first shard: all shards have the same. */
 async function counted(
   ctx: RequestContext,
   prefix: string,
-  parts: number,
+  budget: number,
   fresh: Freshness,
-): Promise<Holdings> {
+): Promise<Usage> {
   const { stored, index } = await storedIn(ctx, prefix, fresh);
   const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };
-  const calls = { left: Math.floor(parts) };
+  const calls = { left: Math.floor(budget) };
   // An index means something only in its own shard.
   const once = await inEachShard(ctx, (there) =>
     usedIn(there, prefix, calls, there.shard.name === ctx.shard.name ? notOlderThan(index) : fresh),

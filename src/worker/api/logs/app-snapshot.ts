@@ -3,9 +3,9 @@ import { APP_SNAPSHOT_KEY } from "../../../core/log/metadata.ts";
 import { encodeRecords, type LogRecord } from "../../../core/log/records.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { blanksEnd, JSON_DEPTH_MAX, none, valueEnd } from "../../../protocol/http/json-scanner.ts";
-import { isUtf8 } from "../../../protocol/http/json-text.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { isUtf8 } from "../../../protocol/http/parse-json.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import { formatOffset } from "../../../protocol/http/stream-offset.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -13,9 +13,9 @@ import { snapshotJson } from "../../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../../protocol/records/record-input.ts";
 import { snapshotOutput } from "../../../protocol/records/schemas.ts";
 import { ask, execute, found, renew } from "../../../routing/context.ts";
+import { paidBody } from "../../http/account.ts";
 import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
-import { paidBody } from "../../http/payer.ts";
 import { purge } from "../../reading/page-cache.ts";
 
 const putQuery = queryWith({

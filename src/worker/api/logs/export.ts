@@ -8,8 +8,8 @@ import { recordOutput } from "../../../protocol/records/schemas.ts";
 import type { Exported, ExportedBatch } from "../../../protocol/transport/requests.ts";
 import { ask, found, newest } from "../../../routing/context.ts";
 import { assertWithin } from "../../../routing/refusal.ts";
+import { paidBody } from "../../http/account.ts";
 import { noLog, queryWith, route } from "../../http/api-route.ts";
-import { paidBody } from "../../http/payer.ts";
 import { pageHeaderDocs } from "../../reading/page-header-docs.ts";
 
 const pageBytesMax = 1_048_576;

@@ -11,26 +11,23 @@ import {
   READER_CREDIT,
   type SocketKind,
 } from "../../../protocol/sessions/protocol.ts";
-import type { FoundPage } from "../../../protocol/transport/answers.ts";
-import { isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
+import { type FoundPage, isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
 import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
-import type { AppEnv } from "../../http/app-env.ts";
-import { callOf } from "../../http/app-env.ts";
-import { type Payer, paidPages, payers, readTooLate, UnreadBytes } from "../../http/payer.ts";
-import { keepAlive } from "../../reading/keep-alive.ts";
-import { openSocket, protocolOf } from "../../reading/open-socket.ts";
+import { type Account, accounts, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
+import { type AppEnv, callOf } from "../../http/app-env.ts";
+import { keepAlive, openSocket, protocolOf } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders, streamOf } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
 
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
-const longestBeatMs = 86_400_000;
+const timerMsMax = 86_400_000;
 
 /** The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
-const shortestBeatMs = 1_000;
+const idleMsMin = 1_000;
 
 /** A log to follow. */
 interface Followed {
@@ -55,19 +52,17 @@ export async function followBySocket(followed: Followed): Promise<Response> {
  * reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
 export function followByEvents(followed: Followed): Promise<Response> {
-  return eventsResponse(followed, async (first, silenceMs, firstId) => {
+  return eventsResponse(followed, async (first, idleMs, firstId) => {
     const { webSocket } = await open(followed, first, "events", null);
     if (webSocket === null) throw new Error("a node took a socket and gave none");
     const { state } = first.page;
-    const [beats, payer] = [renewals(followed, state), payers.get(followed.c.req.raw)];
-    const pingMs = keepAliveMsOf(followed.c.env);
     return eventStream(webSocket, {
-      silenceMs,
-      pingMs,
+      idleMs,
+      pingMs: keepAliveMsOf(followed.c.env),
       firstId,
-      beats,
+      renewal: renewalOf(followed, state),
       lastsMs: lastsMs(followed, state),
-      payer,
+      account: accounts.get(followed.c.req.raw),
     });
   });
 }
@@ -78,7 +73,7 @@ type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pa
 /** As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then learns why. */
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
-  return eventsResponse(followed, ({ page: first }, silenceMs, firstId) => {
+  return eventsResponse(followed, ({ page: first }, idleMs, firstId) => {
     const { log } = first;
     let catchUpTo: number | undefined = first.tail;
     // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their reader.
@@ -94,7 +89,7 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
     async function* chunks(next: number | null) {
       while (ready.length > 0) {
         yield concat(ready.splice(0));
-        const waitMs = Math.min(silenceMs, (expiresAt ?? Infinity) - world.now());
+        const waitMs = Math.min(idleMs, (expiresAt ?? Infinity) - world.now());
         if (next !== null && waitMs > 0)
           next = await reader.follow(next, waitMs).catch(nullIfProblem).then(add);
       }
@@ -115,11 +110,7 @@ function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8A
 
 async function eventsResponse(
   followed: Paged,
-  events: (
-    first: FoundPage,
-    silenceMs: number,
-    firstId: number | null,
-  ) => Promise<ReadableStream<Uint8Array>>,
+  events: (first: FoundPage, idleMs: number, firstId: number | null) => Promise<ReadableStream<Uint8Array>>,
 ): Promise<Response> {
   const lastEvent = lastEventId(followed);
   const first = await firstPage(followed, lastEvent);
@@ -130,10 +121,10 @@ async function eventsResponse(
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
-  const silenceMs = waitWithin(page.state, Math.max(shortestBeatMs, followed.query.wait || SILENCE_MS));
+  const idleMs = waitWithin(page.state, Math.max(idleMsMin, followed.query.wait || IDLE_MS));
   // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
-  return new Response(await events(first, silenceMs, firstId), { headers });
+  return new Response(await events(first, idleMs, firstId), { headers });
 }
 
 /** The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the newer snapshot. */
@@ -158,18 +149,18 @@ async function firstPage(
  */
 function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
-  const tokenMs = expiresAt === null ? longestBeatMs : expiresAt - ctx.api.world.now();
-  return Math.min(tokenMs, lastsWithin(state, longestBeatMs));
+  const tokenMs = expiresAt === null ? timerMsMax : expiresAt - ctx.api.world.now();
+  return Math.min(tokenMs, lastsWithin(state, timerMsMax));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
-function renewals({ c, ctx, log, query }: Followed, state: Settings): readonly Beat[] {
-  if (state.ttlS === null) return [];
+function renewalOf({ c, ctx, log, query }: Followed, state: Settings): EventOptions["renewal"] {
+  if (state.ttlS === null) return undefined;
   const renewed = async (): Promise<void> =>
     renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
-  return [{ everyMs: waitWithin(state, longestBeatMs), run }];
+  return { everyMs: waitWithin(state, timerMsMax), run };
 }
 
 async function open(
@@ -199,7 +190,7 @@ function lastEventId({ c, query }: Paged): PageStart | null {
 }
 
 /** An event stream sends a keep-alive after a silence of between this time and twice this time, ms. */
-const SILENCE_MS = 15_000;
+const IDLE_MS = 15_000;
 
 const reconnectAfterMs = 500;
 const utf8 = new TextEncoder();
@@ -211,28 +202,23 @@ const keepAliveComment = ": nothing yet\n\n";
 /** The socket of a node, as its client uses it. */
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
 
-/** Repeated work while a stream lasts. */
-interface Beat {
-  readonly everyMs: number;
-  readonly run: () => void;
-}
-
 interface EventOptions {
   /** The silence after which a keep-alive is due, ms. */
-  readonly silenceMs: number;
+  readonly idleMs: number;
   /** The time between two pings of the node, ms. The stream ends if they get no answer. */
   readonly pingMs: number;
   /** The id that the stream has before its first event. */
   readonly firstId?: number | null;
-  readonly beats?: readonly Beat[];
+  /** Renews the log's time to live while the stream lasts. */
+  readonly renewal?: { readonly everyMs: number; readonly run: () => void } | undefined;
   readonly lastsMs?: number | null;
-  readonly payer?: Payer | undefined;
+  readonly account?: Account | undefined;
 }
 
 /**
  * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
  * that wait here are at most the live reader's credit plus one batch. The stream ends when the live reader ends, after `lastsMs` (null: never),
- * or when `payer` has no room left. A new request then learns the reason, or continues at another node.
+ * or when `account` has no room left. A new request then learns the reason, or continues at another node.
  */
 export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>(new EventRelay(socket, options), { highWaterMark: 0 });
@@ -243,19 +229,19 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   readonly #timers: ReturnType<typeof setInterval>[];
   readonly #waiting: UnreadBytes;
   readonly #stopPings: () => void;
-  #isSilent = false;
+  #isIdle = false;
   #isOver = false;
   #wake: () => void = () => {};
   /** Credit of the live reader that was used and not given back yet, bytes. */
   #taken = 0;
 
   constructor(socket: NodeSocket, options: EventOptions) {
-    const { silenceMs, firstId = null, beats = [], lastsMs = null, payer } = options;
+    const { idleMs, firstId = null, renewal, lastsMs = null, account } = options;
     this.#socket = socket;
-    this.#waiting = new UnreadBytes(payer);
+    this.#waiting = new UnreadBytes(account);
     this.#waiting.add(utf8.encode(preamble(firstId)));
-    const all = [...beats, { everyMs: silenceMs, run: () => this.#breakSilence() }];
-    this.#timers = all.map(({ everyMs, run }) => setInterval(run, everyMs));
+    this.#timers = [setInterval(() => this.#sendKeepAlive(), idleMs)];
+    if (renewal) this.#timers.push(setInterval(renewal.run, renewal.everyMs));
     if (lastsMs !== null) this.#timers.push(setTimeout(() => this.#hangUp(), lastsMs));
     socket.binaryType = "arraybuffer";
     socket.addEventListener(
@@ -304,7 +290,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
       return;
     }
     this.#taken += chunk.length;
-    this.#isSilent = false;
+    this.#isIdle = false;
     this.#wake();
   }
 
@@ -315,9 +301,9 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   }
 
   /** A reader that does not read needs no keep-alive. */
-  #breakSilence(): void {
-    if (this.#isSilent && this.#waiting.isRead) this.#waiting.add(utf8.encode(keepAliveComment));
-    this.#isSilent = true;
+  #sendKeepAlive(): void {
+    if (this.#isIdle && this.#waiting.isRead) this.#waiting.add(utf8.encode(keepAliveComment));
+    this.#isIdle = true;
     this.#wake();
   }
 

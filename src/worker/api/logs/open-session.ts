@@ -12,7 +12,7 @@ import { authenticate } from "../../auth/auth.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
-import { accessTokenQuery } from "../../http/request-parts.ts";
+import { accessTokenQuery } from "../../http/query-and-headers.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
 import { messageDocs } from "./follow.ts";
 
@@ -38,8 +38,8 @@ export const openSession = route({
     // A tenant must not learn where the logs of others are.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
     const { shard, alias: slot } = await locate(ctx, log);
-    const terms = log === null || slot === null ? {} : { alias: { log, slot } };
-    return openSocket({ ...ctx, shard }, { kind: "session", grant, protocol, position: null, ...terms });
+    const alias = log === null || slot === null ? {} : { alias: { log, slot } };
+    return openSocket({ ...ctx, shard }, { kind: "session", grant, protocol, position: null, ...alias });
   },
 });
 

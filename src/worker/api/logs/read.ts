@@ -14,18 +14,18 @@ import {
 } from "../../../routing/context.ts";
 import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
-import { negotiate, prefersEvents } from "../../http/accept.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
 import type { AppEnv } from "../../http/app-env.ts";
+import { negotiate, prefersEvents } from "../../http/content-negotiation.ts";
 import { CachedReader } from "../../reading/cached-reader.ts";
 import { openWatch } from "../../reading/open-socket.ts";
 import { cacheOf } from "../../reading/page-cache.ts";
-import { keptHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
+import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../../reading/page-header-docs.ts";
 import { PageReader } from "../../reading/page-reader.ts";
 import {
   type AskedPage,
-  keptHeaders,
-  keptIncarnation,
+  cachedIncarnation,
+  immutableHeaders,
   longResponse,
   pageResponse,
   wholePage,
@@ -77,7 +77,7 @@ export const readRecords = route({
     101: { description: `With \`Upgrade: websocket\`: the log is followed, as reader 0. ${messageDocs}` },
     200: {
       description: "Records, in the format that `Accept` asks for.",
-      headers: { ...pageHeaderDocs, ...keptHeaderDocs, ...rawHeaderDocs },
+      headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
       content: {
         [mediaTypes.json]: { schema: pageOutput },
         [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
@@ -97,7 +97,7 @@ export const readRecords = route({
         "For raw bytes: there is no record yet. For events: the reader has seen all of a closed log.",
       headers: pageHeaderDocs,
     },
-    304: { description: "The cached page is still valid.", headers: keptHeaderDocs },
+    304: { description: "The cached page is still valid.", headers: cacheHeaderDocs },
   },
   async handle({ c, api, params: { log }, query, grant: { expiresAt }, context }) {
     const format = readingForm(c);
@@ -195,10 +195,10 @@ async function revalidated(
   options: Freshness,
   ifNoneMatch: string,
 ): Promise<Response | null> {
-  const incarnation = keptIncarnation(asked, ifNoneMatch);
+  const incarnation = cachedIncarnation(asked, ifNoneMatch);
   if (incarnation === null || asked.from.at !== "seq") return null;
   const { log, index } = await describeLog(ctx, name, options, true);
   if (incarnation !== String(log.log) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
-  return new Response(null, { status: 304, headers: { ...keptHeaders(asked, log.log), ...headers } });
+  return new Response(null, { status: 304, headers: { ...immutableHeaders(asked, log.log), ...headers } });
 }

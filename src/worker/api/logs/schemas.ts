@@ -1,7 +1,12 @@
 import { snakeCase, snakeCased } from "../../../client/errors.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../../core/log/limits.ts";
-import type { Settings } from "../../../core/log/settings.ts";
-import { mapSettings, type Setting, settingKeys, settingsTable } from "../../../core/log/settings.ts";
+import {
+  mapSettings,
+  type Setting,
+  type Settings,
+  settingKeys,
+  settingsTable,
+} from "../../../core/log/settings.ts";
 import { keepAll, plainState } from "../../../core/log/state.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { MEDIA_TYPE_LENGTH_MAX, mediaTypePattern } from "../../../protocol/http/media-type.ts";

@@ -4,19 +4,19 @@
  */
 import type { Context, Hono } from "hono";
 import type { Grant } from "../../../protocol/auth/grant.ts";
-import { decodeText, parseJson } from "../../../protocol/http/json-text.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { decodeText, parseJson } from "../../../protocol/http/parse-json.ts";
 import { Problem, problemResponse } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isOpen, prefixOf } from "../../../protocol/platform/env.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
+import { paidBody, workingSets } from "../../http/account.ts";
 import { type AppEnv, executionOf } from "../../http/app-env.ts";
 import { readBody } from "../../http/body.ts";
 import { includesOrigin, originsOf } from "../../http/origins.ts";
-import { paidBody, workingSets } from "../../http/payer.ts";
-import { queryOf } from "../../http/request-parts.ts";
+import { queryOf } from "../../http/query-and-headers.ts";
 import { version } from "../service/about.ts";
 import { type Ask, runTool, toolsFor } from "./tools.ts";
 

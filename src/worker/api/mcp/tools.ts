@@ -141,24 +141,24 @@ async function read({ log, ...query }: { readonly log: string } & Query, ask: As
   const headers = { Accept: mediaTypes.ndjson };
   const page = await ask(recordsPath(log), { ...query, max_bytes: RESULT_LENGTH_MAX }, { headers });
   if (!page.ok) return page;
-  const told = (name: string) => JSON.parse(page.headers.get(`Timberline-${name}`) ?? "");
+  const header = (name: string) => JSON.parse(page.headers.get(`Timberline-${name}`) ?? "");
   const lines = (await page.text()).split("\n").slice(0, -1);
-  const first = told("Next") - lines.length;
+  const first = header("Next") - lines.length;
   const taken: string[] = [];
-  let room = RESULT_LENGTH_MAX;
+  let budget = RESULT_LENGTH_MAX;
   for (const line of lines) {
     const record =
       line.length > RESULT_LENGTH_MAX ? `{"seq":${first + taken.length},"too_large":true}` : line;
-    room -= record.length;
-    if (room < 0) break;
+    budget -= record.length;
+    if (budget < 0) break;
     taken.push(record);
   }
   const isWhole = taken.length === lines.length;
   const rest = {
     next: first + taken.length,
-    tail: told("Tail"),
-    complete: isWhole && told("Complete"),
-    closed: isWhole && told("Closed"),
+    tail: header("Tail"),
+    complete: isWhole && header("Complete"),
+    closed: isWhole && header("Closed"),
   };
   return new Response(`{"records":[${taken}],${JSON.stringify(rest).slice(1)}`);
 }

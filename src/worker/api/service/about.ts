@@ -53,7 +53,7 @@ export const readyz = route({
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
       const reports = await statusOfCluster(await context(readyTimeoutMs));
-      const isReady = reports.every(({ seen }) => hasLeader(seen));
+      const isReady = reports.every(({ status }) => hasLeader(status));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);
     }

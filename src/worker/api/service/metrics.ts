@@ -10,8 +10,8 @@ import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
 import { growthOf } from "../cluster/splits.ts";
-import { assertBootstrapped, membersSeen } from "../cluster/status.ts";
-import { holdingsOf, withSubscriptions } from "../cluster/tenants.ts";
+import { assertBootstrapped, memberStates } from "../cluster/status.ts";
+import { usageOf, withSubscriptions } from "../cluster/tenants.ts";
 import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */
@@ -69,10 +69,10 @@ export const metrics = route({
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await context(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
-    const [delays, consumption, held] = await Promise.all([
+    const [delays, consumption, usage] = await Promise.all([
       dispatcherOf(c.env, cluster).delays(othersMs),
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
-      heldBy(later, query.tenants, othersMs).catch(nullIfProblem),
+      tenantUsage(later, query.tenants, othersMs).catch(nullIfProblem),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
@@ -83,17 +83,17 @@ export const metrics = route({
         consumption.flatMap((ofLog) => ofLog ?? []),
         ({ labels }) => labels,
       ),
-      exposition("timberline_tenant_", tenantMetrics, held, ({ prefix }) => ({ ...whole, tenant: prefix })),
+      exposition("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({ ...whole, tenant: prefix })),
     ];
     return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
   },
 });
 
 function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
-  const measured = reports.flatMap(({ shard, seen }) =>
-    membersSeen({ shard, seen }).map((member) => {
-      const status = seen.found.get(member.id);
-      return { shard, member, ...(typeof status === "object" && status.measures) };
+  const measured = reports.flatMap(({ shard, status }) =>
+    memberStates({ shard, status }).map((member) => {
+      const own = status.found.get(member.id);
+      return { shard, member, ...(typeof own === "object" && own.measures) };
     }),
   );
   return exposition("timberline_node_", nodeMetrics, measured, ({ shard, member }) => ({
@@ -108,7 +108,7 @@ const replacements: Metric<ShardReport> = {
   type: "counter",
   name: "replacements_total",
   help: "Replacements of damaged or empty members that leaders have begun by themselves.",
-  of: ({ seen: { configuration } }) =>
+  of: ({ status: { configuration } }) =>
     configuration === null ? undefined : (configuration.replacement?.count ?? 0),
 };
 
@@ -136,7 +136,7 @@ const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
 
 /** A cluster with one shard has none of these metrics, until it splits or needs to. */
 function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): string {
-  const shards = reports.map(({ shard, seen }) => ({ id: shardIdOf(shard.name), ...growthOf(seen) }));
+  const shards = reports.map(({ shard, status }) => ({ id: shardIdOf(shard.name), ...growthOf(status) }));
   if (shards.length === 1 && !shards.some(({ split, overload }) => split ?? overload)) return "";
   return (
     exposition("timberline_", countMetrics, [shards.length], () => ({ cluster })) +
@@ -200,9 +200,9 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
 }
 
 /** What a tenant holds. `subscriptions` is null if the dispatcher does not answer. */
-type Held = ReturnType<typeof withSubscriptions>;
+type TenantUsage = ReturnType<typeof withSubscriptions>;
 
-const tenantMetrics: readonly Metric<Held>[] = [
+const tenantMetrics: readonly Metric<TenantUsage>[] = [
   gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs, subscriptions }) =>
     byResource({ bytes, logs, subscriptions }),
   ),
@@ -215,15 +215,15 @@ function byResource(values: Readonly<Record<string, number | null>>) {
   );
 }
 
-async function heldBy(
+async function tenantUsage(
   ctx: RequestContext,
   prefixes: readonly string[],
   timeoutMs: number,
-): Promise<readonly Held[]> {
+): Promise<readonly TenantUsage[]> {
   if (prefixes.length === 0) return [];
-  const [holdings, owners] = await Promise.all([
-    holdingsOf(ctx, [...new Set(prefixes)], here),
+  const [usages, owners] = await Promise.all([
+    usageOf(ctx, [...new Set(prefixes)], here),
     dispatcherOf(ctx.call.env, ctx.shard).owners(timeoutMs),
   ]);
-  return holdings.map((held) => withSubscriptions(held, owners));
+  return usages.map((usage) => withSubscriptions(usage, owners));
 }

@@ -8,7 +8,7 @@ let reader: ReadableStreamDefaultReader<Uint8Array>;
 beforeEach(() => {
   vi.useFakeTimers();
   socket = new FakeSocket();
-  reader = eventStream(socket, { pingMs: 100, silenceMs: 1_000 }).getReader();
+  reader = eventStream(socket, { pingMs: 100, idleMs: 1_000 }).getReader();
 });
 afterEach(() => {
   vi.useRealTimers();
@@ -73,7 +73,7 @@ describe("an event stream", () => {
   });
 
   test("ends when its time is over, after what came until then, and closes the socket", async () => {
-    reader = eventStream(socket, { pingMs: 100, silenceMs: 1_000, lastsMs: 5_000 }).getReader();
+    reader = eventStream(socket, { pingMs: 100, idleMs: 1_000, lastsMs: 5_000 }).getReader();
     await next();
     socket.say("last");
     vi.advanceTimersByTime(4_999);

@@ -9,12 +9,12 @@ import { Problem } from "../../protocol/http/problem.ts";
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
-export interface Payer {
+export interface Account {
   /** Pays for bytes that have arrived. */
   payForBody(bytes: number): void;
   payForAnswer(bytes: number): void;
   /** Waits until the tenant is within its quota of the time. */
-  turn(): Promise<void>;
+  throttle(): Promise<void>;
   /** Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
   permit(drop?: () => void): Permit;
 }
@@ -31,8 +31,8 @@ export interface Permit {
   close(): void;
 }
 
-/** The payer of each request of a tenant. A request with a token for all logs has none. */
-export const payers = new WeakMap<Request, Payer>();
+/** The account of each request of a tenant. A request with a token for all logs has none. */
+export const accounts = new WeakMap<Request, Account>();
 
 /** What a request holds until it has made its answer, or the next page of it: its body, and the pages that it has read. */
 export class WorkingSet {
@@ -48,7 +48,7 @@ export class WorkingSet {
 
   /** Throws the problem `too-many-requests` if the sender has no room. */
   add(bytes: number): void {
-    if (!this.tryAdd(bytes, 0)) throw noRoom();
+    if (!this.tryAdd(bytes, 0)) throw overMemoryQuota();
   }
 
   /** Adds bytes if the sender then still has room for `spare` more. */
@@ -85,7 +85,7 @@ export const settleAccount: MiddlewareHandler = async (c, next) => {
   await next();
   const { raw } = c.req;
   workingSets.get(raw)?.clear();
-  if (raw.method !== "GET" || !payers.has(raw) || paid.has(raw)) return;
+  if (raw.method !== "GET" || !accounts.has(raw) || paid.has(raw)) return;
   const { res } = c;
   if (res.status !== 200 || !res.headers.get("Content-Type")?.startsWith("application/json")) return;
   const bytes = new Uint8Array(await res.arrayBuffer());
@@ -95,7 +95,7 @@ export const settleAccount: MiddlewareHandler = async (c, next) => {
 };
 
 /** The problem of a tenant that gets no permit. */
-export function noRoom(): Problem {
+export function overMemoryQuota(): Problem {
   const detail = "This tenant has too many bytes in unfinished bodies and unread answers.";
   return new Problem("too-many-requests", detail);
 }
@@ -112,8 +112,8 @@ export class UnreadBytes {
   #isShared = false;
 
   /** `dropped` is called if the permit expires. It must do no I/O. */
-  constructor(payer: Payer | undefined, dropped?: () => void) {
-    this.#permit = payer?.permit(() => {
+  constructor(account: Account | undefined, dropped?: () => void) {
+    this.#permit = account?.permit(() => {
       this.#isDropped = true;
       this.#pieces = [];
       dropped?.();
@@ -181,11 +181,11 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** The body of an answer with these bytes. A tenant pays, and holds a permit until it has read them. Throws `too-many-requests`. */
 export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
-  const payer = payers.get(request);
-  if (payer !== undefined) paid.add(request);
-  if (payer === undefined || bytes.length <= SMALL_BYTES) return bytes;
-  const answer = new PaidAnswer(request, payer, null);
-  if (!answer.take(bytes)) throw noRoom();
+  const account = accounts.get(request);
+  if (account !== undefined) paid.add(request);
+  if (account === undefined || bytes.length <= SMALL_BYTES) return bytes;
+  const answer = new PaidAnswer(request, account, null);
+  if (!answer.take(bytes)) throw overMemoryQuota();
   return answer.bodyFor(request, bytes.length);
 }
 
@@ -198,15 +198,15 @@ export async function paidPages(
   stream: ReadableStream<Uint8Array>,
   whenFull: Pages["whenFull"],
 ): Promise<ReadableStream<Uint8Array>> {
-  const payer = payers.get(request);
-  if (payer === undefined) return stream;
+  const account = accounts.get(request);
+  if (account === undefined) return stream;
   paid.add(request);
   const reader: Pages["reader"] = stream.getReader();
-  const answer = new PaidAnswer(request, payer, { reader, whenFull });
+  const answer = new PaidAnswer(request, account, { reader, whenFull });
   const { value: first = new Uint8Array() } = await reader.read();
   if (answer.take(first)) return answer.bodyFor(request);
   await reader.cancel();
-  throw noRoom();
+  throw overMemoryQuota();
 }
 
 interface Pages {
@@ -217,23 +217,23 @@ interface Pages {
 
 /** An answer for a tenant: one page, and maybe later ones. */
 class PaidAnswer {
-  readonly #payer: Payer;
+  readonly #account: Account;
   readonly #workingSet: WorkingSet | undefined;
   readonly #unread: UnreadBytes;
   #later: Pages | null;
 
-  constructor(request: Request, payer: Payer, later: Pages | null) {
+  constructor(request: Request, account: Account, later: Pages | null) {
     this.#workingSet = workingSets.get(request);
-    this.#payer = payer;
+    this.#account = account;
     this.#later = later;
-    this.#unread = new UnreadBytes(payer, () => {
+    this.#unread = new UnreadBytes(account, () => {
       this.#later = null;
     });
   }
 
   /** Pays for a page, and keeps it if there is room. The tenant pays in either case, because the work is done. */
   take(page: Uint8Array): boolean {
-    this.#payer.payForAnswer(page.length);
+    this.#account.payForAnswer(page.length);
     this.#workingSet?.clear();
     return this.#unread.addPage(page);
   }
@@ -258,11 +258,11 @@ class PaidAnswer {
   }
 
   async #readPage({ reader, whenFull }: Pages): Promise<void> {
-    await this.#payer.turn();
+    await this.#account.throttle();
     const { done, value } = await reader.read().finally(() => this.#workingSet?.clear());
     if (!done && this.take(value)) return;
     await this.#cancel();
-    if (!done && whenFull === "break off") throw noRoom();
+    if (!done && whenFull === "break off") throw overMemoryQuota();
   }
 
   async #cancel(): Promise<void> {

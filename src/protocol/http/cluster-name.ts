@@ -1,11 +1,6 @@
 import type { Env } from "../platform/env.ts";
 import { Problem } from "./problem.ts";
 
-/** A path of the OpenAPI document, converted to the router's syntax: `{name}` is one segment, `{path}` the rest. */
-export function routingPath(path: string): string {
-  return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
-}
-
 /** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
@@ -23,10 +18,3 @@ export function clusterNameFrom(env: Vars): string {
 
 /** Whether this is the cluster that `CLUSTER` names. The objects of an earlier one live on until it is purged. */
 export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;
-
-const streamPath = /^\/v1\/stream(?:\/|$)/;
-
-/** Whether a path belongs to the Durable Streams API. */
-export function isStreamPath(path: string): boolean {
-  return streamPath.test(path);
-}
