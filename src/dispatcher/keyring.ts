@@ -107,11 +107,7 @@ function rotated(ring: KeyRing | null, made: PrivateKey, now: number): KeyRing {
 /** The public keys: first the key that signs, then the others to publish. */
 function publicKeysOf({ since, active, next, retired }: KeyRing, now: number): readonly PublicKey[] {
   const isRecent = now < since + KEY_OVERLAP_MS;
-  return [
-    publicPart(active),
-    ...(next === null ? [] : [publicPart(next)]),
-    ...(retired !== null && isRecent ? [retired] : []),
-  ];
+  return [active, next, isRecent ? retired : null].filter((key) => key !== null).map(publicPart);
 }
 
 const secretBytes = 32;

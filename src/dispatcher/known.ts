@@ -1,7 +1,9 @@
+import { memoize } from "../protocol/platform/memoize.ts";
 import { isMatched } from "../protocol/subscriptions/links.ts";
 import type { Link } from "../protocol/subscriptions/state.ts";
 import { dueAt } from "../protocol/subscriptions/wake-transitions.ts";
 import type { Stored } from "../routing/subscription-store.ts";
+import type { DispatcherHost } from "./registry.ts";
 
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";
@@ -125,25 +127,13 @@ export class KnownSubscription {
   }
 }
 
-/** The cache of `explicitPathsOf`. Each reported path is looked up in every subscription of its tenant. */
-const explicitPaths = new WeakMap<readonly Link[], ReadonlySet<string>>();
-
-function explicitPathsOf(links: readonly Link[]): ReadonlySet<string> {
-  const known = explicitPaths.get(links);
-  if (known !== undefined) return known;
-  const paths = new Set(links.filter(({ isExplicit }) => isExplicit).map(({ path }) => path));
-  explicitPaths.set(links, paths);
-  return paths;
-}
+/** Memoized, because each reported path is looked up in every subscription of its tenant. */
+const explicitPathsOf = memoize(
+  (links: readonly Link[]) => new Set(links.filter((link) => link.isExplicit).map(({ path }) => path)),
+);
 
 export function unionOf(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
-}
-
-/** The storage of the object, as in `DispatcherHost`. */
-interface HintStorage {
-  save(name: "checked", text: string): void;
-  saved(name: "checked"): string | null;
 }
 
 /** The most versions in the hint, which is one row. A new instance looks at the subscriptions that did not fit. */
@@ -154,13 +144,13 @@ const versionsMax = 50_000;
  * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
  */
 export class Checked {
-  readonly #host: HintStorage;
+  readonly #host: Pick<DispatcherHost, "save" | "saved">;
   /** What the hint says now. */
   #versions: ReadonlySet<number>;
   /** The versions that the previous instance has checked. They are kept until the subscriptions are read. */
   #inherited: ReadonlySet<number>;
 
-  constructor(host: HintStorage) {
+  constructor(host: Pick<DispatcherHost, "save" | "saved">) {
     this.#host = host;
     this.#versions = new Set<number>(JSON.parse(host.saved("checked") ?? "[]"));
     this.#inherited = this.#versions;

@@ -1,4 +1,5 @@
 import { Problem } from "../protocol/http/problem.ts";
+import { memoize } from "../protocol/platform/memoize.ts";
 import { LINK_CHARACTERS, LINKS_MAX, PREFIX_LINKS_MAX } from "../protocol/subscriptions/configuration.ts";
 import type { Subscription } from "../protocol/subscriptions/state.ts";
 import { afterQueue, expired, isStopped } from "../protocol/subscriptions/wake-transitions.ts";
@@ -312,20 +313,12 @@ export class KeyedMutex<Key> {
   }
 }
 
-/** The cache of `weightOf`. Each wake needs the weights of all subscriptions of its tenant. */
-const weights = new WeakMap<Subscription, number>();
-
-/** How many streams a subscription counts as: more than it has if their names are long. */
-function weightOf(subscription: Subscription): number {
-  const known = weights.get(subscription);
-  if (known !== undefined) return known;
-  const { links, configuration } = subscription;
+/** How many streams a subscription counts as: more if their names are long. Each wake needs all weights of its tenant. */
+const weightOf = memoize(({ links, configuration }: Subscription): number => {
   const names = [...links.map(({ path }) => path), ...configuration.streams];
   const characters = names.reduce((sum, { length }) => sum + length, 0);
-  const weight = Math.max(links.length, Math.ceil(characters / LINK_CHARACTERS));
-  weights.set(subscription, weight);
-  return weight;
-}
+  return Math.max(links.length, Math.ceil(characters / LINK_CHARACTERS));
+});
 
 /** How many delayed subscriptions are named, so that the metrics stay small even with a thousand subscriptions. */
 const namedMax = 10;

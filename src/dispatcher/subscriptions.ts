@@ -2,7 +2,6 @@ import { Problem, problemResponse } from "../protocol/http/problem.ts";
 import {
   type Change,
   isChange,
-  type Operation,
   type OperationReply,
   refusalReply,
   responseOf,
@@ -124,7 +123,7 @@ export class Subscriptions {
     if (this.#operationLimiter.mustWait(tenant)) await this.#awaitQuota(tenant, charge);
     else charge();
     const key = JSON.stringify([tenant, "id" in operation ? operation.id : null]);
-    return this.#bounded(key, () => this.#inOrder(operation, tenant)).catch(refusalReply);
+    return this.#bounded(key, () => this.#inOrder(operation)).catch(refusalReply);
   }
 
   /**
@@ -145,8 +144,8 @@ export class Subscriptions {
     }
   }
 
-  #inOrder(operation: Operation, tenant: string): Promise<OperationReply> {
-    const serve = () => this.#operations.serve(operation, tenant);
+  #inOrder(operation: TenantOperation): Promise<OperationReply> {
+    const serve = () => this.#operations.serve(operation, operation.tenant);
     return isChange(operation) ? this.#changes.inOrder(operation, serve) : this.#load().then(serve);
   }
 

@@ -50,7 +50,7 @@ export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHa
   // A path without a route allows all methods, so that a page can read its 404.
   const takenAt = (path: string): string[] => {
     const taken = methodsAt(app, path);
-    return [...(taken.length === 0 ? allMethods : taken)];
+    return taken.length === 0 ? withHead(methods) : [...taken];
   };
   const shared = async (c: Context<AppEnv>, next: Next, origins: Origins): Promise<Response | undefined> => {
     const allow = cors({
@@ -76,8 +76,8 @@ export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHa
 
 const methods = ["GET", "PUT", "POST", "DELETE"];
 
-/** All methods of all routes. A `HEAD` is served as a `GET`. */
-const allMethods: readonly string[] = withHead(methods);
+/** A `HEAD` is served as a `GET`. */
+const withHead = (names: string[]) => names.flatMap((name) => (name === "GET" ? [name, "HEAD"] : name));
 
 /** The methods of the routes of a path; none if it has no route. */
 export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {
@@ -92,8 +92,4 @@ export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {
 
 function depthOf({ path }: { readonly path: string }): number {
   return path.split("/").length;
-}
-
-function withHead(names: readonly string[]): readonly string[] {
-  return names.flatMap((name) => (name === "GET" ? ["GET", "HEAD"] : [name]));
 }

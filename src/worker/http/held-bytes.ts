@@ -1,4 +1,5 @@
 import { viewOf } from "../../core/log/bytes.ts";
+import { memoize } from "../../protocol/platform/memoize.ts";
 import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { Clock } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
@@ -163,11 +164,5 @@ function isEqual(one: Uint8Array, other: Uint8Array): boolean {
   return a.getInt32(0, true) === b.getInt32(0, true);
 }
 
-const ofIsolates = new WeakMap<Api, HeldBytes>();
-
 /** The bytes that all requests of an isolate hold, in front of the cache and behind it. */
-export function heldBytesOf(api: Api): HeldBytes {
-  const held = ofIsolates.get(api) ?? new HeldBytes(() => api.world.now());
-  ofIsolates.set(api, held);
-  return held;
-}
+export const heldBytesOf = memoize((api: Api) => new HeldBytes(() => api.world.now()));

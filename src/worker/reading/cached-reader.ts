@@ -11,6 +11,7 @@ import { assertWithin } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { overMemoryQuota, workingSets } from "../http/account.ts";
 import type { AppEnv } from "../http/app-env.ts";
+import { openWatch } from "./open-socket.ts";
 import {
   type CacheKey,
   cacheOf,
@@ -21,7 +22,7 @@ import {
   readUncached,
   requestOf,
 } from "./page-cache.ts";
-import { mayGrow, type OpenWatch, type Pages } from "./page-reader.ts";
+import { mayGrow, type Pages } from "./page-reader.ts";
 
 type Options = Pick<CacheKey, "limit" | "max_bytes" | "until"> & { readonly timeout_ms: number };
 
@@ -59,7 +60,6 @@ const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
 export class CachedReader implements Pages {
   readonly #c: Context<AppEnv>;
   readonly #api: Api;
-  readonly #openWatch: OpenWatch;
   readonly #options: Options;
   readonly #subject: Pick<CacheKey, "cluster" | "log" | "tenant">;
   #calls = 0;
@@ -67,10 +67,9 @@ export class CachedReader implements Pages {
   /** The log's first record, if a read has found earlier ones trimmed. */
   #earliest: number | undefined;
 
-  constructor(c: Context<AppEnv>, api: Api, log: string, options: Options, openWatch: OpenWatch) {
+  constructor(c: Context<AppEnv>, api: Api, log: string, options: Options) {
     this.#c = c;
     this.#api = api;
-    this.#openWatch = openWatch;
     this.#options = options;
     this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
   }
@@ -114,7 +113,7 @@ export class CachedReader implements Pages {
     try {
       if (cache !== null) return await this.#readCached(cache, key);
       this.#calls += 1;
-      return await readUncached(key, this.#c, this.#api, this.#openWatch, this.#options.timeout_ms);
+      return await readUncached(key, this.#c, this.#api, openWatch, this.#options.timeout_ms);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.

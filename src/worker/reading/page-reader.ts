@@ -179,7 +179,7 @@ export class PageReader {
     this.#shard = answer.shard;
     this.#node = answer.node;
     const [page, index] = [found(answer, this.#log), answer.index];
-    // A node of an older version ignores `onlyPublic`.
+    // The node checks this too, but no private page may ever reach the shared cache of anonymous readers.
     if (onlyPublic && !page.state.public) throw refusalProblem({ reason: "log-not-found" }, this.#log);
     this.#end =
       page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;

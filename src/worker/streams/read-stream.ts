@@ -99,7 +99,7 @@ export const readStream = route({
     const { world } = api;
     const request = { start, cursor, world, expiresAt };
     const direct = async () => new PageReader(c, await context(), params.path, pages, openWatch);
-    const cached = () => new CachedReader(c, api, params.path, pages, openWatch);
+    const cached = () => new CachedReader(c, api, params.path, pages);
     const isAnonymous = c.get("refusal") !== undefined;
     // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
     const isCached = isAnonymous || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);

@@ -66,10 +66,10 @@ export function describeWakes(registry: OpenAPIRegistry): void {
       body: { required: true, content: { "application/json": { schema: notificationOutput } } },
     },
     responses: {
-      "2XX": {
-        description: "The wake has arrived. With `done`, everything that it reports is acknowledged.",
-        content: { "application/json": { schema: z.object({ done: z.boolean().optional() }) } },
-      },
+      "2XX": json(
+        "The wake has arrived. With `done`, everything that it reports is acknowledged.",
+        z.object({ done: z.boolean().optional() }),
+      ),
     },
   });
 }

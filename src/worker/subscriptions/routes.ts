@@ -2,6 +2,7 @@ import type { Context } from "hono";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { isLocal } from "../../protocol/platform/env.ts";
+import { memoize } from "../../protocol/platform/memoize.ts";
 import { subscriptionInput, targetsOf } from "../../protocol/subscriptions/configuration.ts";
 import {
   ackInput,
@@ -46,15 +47,13 @@ interface Definition extends RouteDocs {
   handle(c: Context<AppEnv>, api: Api, known: KnownKeys): Promise<Response>;
 }
 
-const knownKeys = new WeakMap<Api, KnownKeys>();
+const knownKeysOf = memoize((api: Api) => new KnownKeys(api));
 
 function control({ handle, ...docs }: Definition): Route {
   return (routes, api, endpoint) => {
-    const known = knownKeys.get(api) ?? new KnownKeys(api);
-    knownKeys.set(api, known);
     describeControl(routes, { ...endpoint, ...docs });
     routes.on(endpoint.method, endpoint.path, (c) =>
-      handle(c, api, known).catch((error: unknown) => responseOf(refusalReply(error))),
+      handle(c, api, knownKeysOf(api)).catch((error: unknown) => responseOf(refusalReply(error))),
     );
   };
 }

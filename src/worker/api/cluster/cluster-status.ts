@@ -133,7 +133,7 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
 }
 
 /** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
-const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
+export const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
   api.membership.shards(shard) ?? shardsOf(shard);
 
 /** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */

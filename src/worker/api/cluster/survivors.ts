@@ -4,9 +4,9 @@ import type { Salvaged } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
-import { type Shard, shardsOf, splitOff } from "../../../routing/shard.ts";
+import { type Shard, splitOff } from "../../../routing/shard.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
-import { countShards } from "./cluster-status.ts";
+import { countShards, shardsKnown } from "./cluster-status.ts";
 
 /**
  * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
@@ -16,9 +16,7 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
   const { api, shard } = ctx;
   await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
-  const known = (api.membership.shards(shard) ?? shardsOf(shard)).find(
-    ({ name }) => firstSlotOf(name) === slot,
-  );
+  const known = shardsKnown(ctx).find(({ name }) => firstSlotOf(name) === slot);
   return known ?? splitOff(api.membership.exact(shard), { at: slot, regions: shard.regions });
 }
 

@@ -113,7 +113,7 @@ export const readRecords = route({
     const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
     if (consistency === "cached" && format !== "socket") {
-      const reader = new CachedReader(c, api, log, range, openWatch);
+      const reader = new CachedReader(c, api, log, range);
       if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
       return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
     }

@@ -63,8 +63,7 @@ export const metrics = route({
     const { shard: cluster } = ctx;
     const reports = await statusOfCluster(ctx);
     assertBootstrapped(reports);
-    const nodes =
-      nodesText(cluster, reports) + replacementsText(cluster, reports) + shardsText(cluster, reports);
+    const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
     const othersMs = Math.min(othersMsMax, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await context(othersMs);
@@ -96,12 +95,16 @@ function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
       return { shard, member, ...(typeof own === "object" && own.measures) };
     }),
   );
-  return exposition("timberline_node_", nodeMetrics, measured, ({ shard, member }) => ({
+  const labelsOf = ({ shard }: Pick<ShardReport, "shard">) => ({
     cluster: cluster.name,
     ...(reports.length > 1 && { shard: shardIdOf(shard.name) }),
-    node: member.id,
-    region: member.region,
+  });
+  const nodes = exposition("timberline_node_", nodeMetrics, measured, (node) => ({
+    ...labelsOf(node),
+    node: node.member.id,
+    region: node.member.region,
   }));
+  return nodes + exposition<ShardReport>("timberline_", [replacements], reports, labelsOf);
 }
 
 const replacements: Metric<ShardReport> = {
@@ -111,13 +114,6 @@ const replacements: Metric<ShardReport> = {
   of: ({ status: { configuration } }) =>
     configuration === null ? undefined : (configuration.replacement?.count ?? 0),
 };
-
-function replacementsText({ name: cluster }: Shard, reports: readonly ShardReport[]): string {
-  return exposition("timberline_", [replacements], reports, ({ shard }) => ({
-    cluster,
-    ...(reports.length > 1 && { shard: shardIdOf(shard.name) }),
-  }));
-}
 
 const countMetrics = [gauge<number>("shards", "The shards of the cluster.", (count) => count)];
 
