@@ -107,7 +107,7 @@ export interface ClusterMember {
   /** Its location hint. */
   readonly region: string;
   /** `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete. */
-  readonly part: "voter" | "learner" | "outgoing";
+  readonly suffrage: "voter" | "learner" | "outgoing";
   /**
    * `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it.
    * `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.

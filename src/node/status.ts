@@ -1,4 +1,4 @@
-import { membersOf, partOf } from "../core/raft/configuration.ts";
+import { membersOf, suffrageOf } from "../core/raft/configuration.ts";
 import { newestFormat } from "../core/raft/format.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
@@ -57,11 +57,11 @@ function peersOf(member: MemberDeps): readonly PeerStatus[] {
     const matchIndex = progress?.matchIndex ?? role.durableIndex;
     const silentMs = progress === undefined ? null : member.now() - progress.ackedAt;
     const mode = progress?.mode ?? null;
-    const part = partOf(configuration, id);
-    const caughtUp = part !== "learner" || role.catchUps.get(id)?.isDone === true;
+    const suffrage = suffrageOf(configuration, id);
+    const caughtUp = suffrage !== "learner" || role.catchUps.get(id)?.isDone === true;
     const appendShare = member.placement.shareOf(id);
     const lag = lastIndex - matchIndex;
-    return { id, region, part, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
+    return { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
   });
 }
 

@@ -74,6 +74,6 @@ describe("members", () => {
     const { start: seq } = await appendText(cluster.url, "growing", "once more", { id: "other", seq: 0 });
     expect(seq).toBe(written.length);
     const { members } = await status();
-    expect(members).toMatchObject([4, 5, 6].map((id) => ({ id, part: "voter", state: "started" })));
+    expect(members).toMatchObject([4, 5, 6].map((id) => ({ id, suffrage: "voter", state: "started" })));
   });
 });

@@ -3,7 +3,7 @@ import type { ClusterMember, ClusterStatus } from "../../src/client/cluster-stat
 import { changesBetween, withElections } from "../../src/dashboard/cluster/changes.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
-  ...{ id, region: "weur", part: "voter", state: "started", role: "follower" },
+  ...{ id, region: "weur", suffrage: "voter", state: "started", role: "follower" },
   ...member,
 });
 
@@ -38,12 +38,12 @@ test.each<[string, ClusterStatus, ClusterStatus, string[]]>([
   [
     "a new node",
     two,
-    status([member(1), member(2), member(3, { part: "learner" })]),
+    status([member(1), member(2), member(3, { suffrage: "learner" })]),
     ["Node 3 (weur) was added, and receives the log."],
   ],
   [
     "a node that counts",
-    status([member(1), member(2, { part: "learner" })]),
+    status([member(1), member(2, { suffrage: "learner" })]),
     two,
     ["Node 2 (weur) has the whole log, and counts now."],
   ],

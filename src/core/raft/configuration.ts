@@ -71,9 +71,9 @@ export const isVoter = ({ voters, outgoing }: Configuration, id: NodeId): boolea
   voters.includes(id) || outgoing.includes(id);
 
 /** A `learner` receives the log and does not count yet. An `outgoing` voter counts until the change is complete. */
-export type Part = "voter" | "learner" | "outgoing";
+export type Suffrage = "voter" | "learner" | "outgoing";
 
-export function partOf({ voters, outgoing }: Configuration, id: NodeId): Part {
+export function suffrageOf({ voters, outgoing }: Configuration, id: NodeId): Suffrage {
   if (voters.includes(id)) return "voter";
   return outgoing.includes(id) ? "outgoing" : "learner";
 }

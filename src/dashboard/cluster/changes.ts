@@ -41,7 +41,9 @@ function changesOf(before: ClusterMember | undefined, after: ClusterMember): rea
     after.state === "damaged" && before.state !== "damaged" && `${name} is damaged, and takes no part.`,
     !isLost && !isEmpty && before.state === "unreachable" && `${name} answers again.`,
     isCampaign(after.role) && !isCampaign(before.role) && `${name} asks the others for their votes.`,
-    after.part === "voter" && before.part === "learner" && `${name} has the whole log, and counts now.`,
+    after.suffrage === "voter" &&
+      before.suffrage === "learner" &&
+      `${name} has the whole log, and counts now.`,
   ].filter((change) => typeof change === "string");
 }
 

@@ -13,7 +13,7 @@ interface ChangeProps {
 
 /** What can be done to a node. */
 export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
-  const { id, region, state, role, part } = member;
+  const { id, region, state, role, suffrage } = member;
   const { client, allows } = useSession();
   const { refetch } = useClusterState();
   const change = useChange(status);
@@ -22,7 +22,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
   const makeLeader = {
     name: "Make leader",
     says: `Node ${id} (${region}) becomes the leader. Nothing is lost; appends wait for a moment.`,
-    isDisabled: state !== "started" || role === "leader" || part !== "voter",
+    isDisabled: state !== "started" || role === "leader" || suffrage !== "voter",
     run: () => client.cluster().transfer(id, { shard: status.shard }),
   };
   const replace = {
@@ -34,10 +34,10 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
   };
   const remove = {
     name: "Remove",
-    says: `Node ${id} (${region}) leaves for good. ${part === "learner" ? "It does not count yet." : toleranceWith(others)}`,
+    says: `Node ${id} (${region}) leaves for good. ${suffrage === "learner" ? "It does not count yet." : toleranceWith(others)}`,
     isFinal: true,
     // A change that is stuck ends when its new nodes are removed.
-    isDisabled: (isChanging && part !== "learner") || status.members.length === 1,
+    isDisabled: (isChanging && suffrage !== "learner") || status.members.length === 1,
     run: () => change({ remove: [id] }),
   };
   return allows("admin") ? (

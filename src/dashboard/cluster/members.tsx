@@ -48,10 +48,10 @@ function storageOf(member: ClusterMember): string | null {
   return share === null ? null : `${size(member.storageBytes ?? 0)} (${percent(share)})`;
 }
 
-function roleOf({ role, part, state }: ClusterMember) {
+function roleOf({ role, suffrage, state }: ClusterMember) {
   if (state === "damaged") return null;
   if (role === "leader") return <strong>leader</strong>;
-  return part === "learner" ? "learner" : role;
+  return suffrage === "learner" ? "learner" : role;
 }
 
 interface MemberState {
@@ -67,13 +67,13 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
 
 /** The state of a node in words. If several findings apply, it is the worst one. */
 export function stateOf(member: ClusterMember): MemberState {
-  const { state, part, asleep, corruptEntries = 0 } = member;
+  const { state, suffrage, asleep, corruptEntries = 0 } = member;
   if (state === "unreachable") return { level: "bad", text: "does not answer" };
   if (state === "absent") return { level: "bad", text: "has no storage" };
   if (state === "damaged") return { level: "bad", text: "is damaged" };
   if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
-  if (part === "learner") return { level: "warning", text: "receives the log" };
-  if (part === "outgoing") return { level: "warning", text: "is leaving" };
+  if (suffrage === "learner") return { level: "warning", text: "receives the log" };
+  if (suffrage === "outgoing") return { level: "warning", text: "is leaving" };
   if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
   return { level: "well", text: asleep === true ? "asleep" : "awake" };
 }

@@ -1,5 +1,5 @@
 import type { SplitPoint } from "../../core/log/splits.ts";
-import type { Configuration, Identity, Part, Phase } from "../../core/raft/configuration.ts";
+import type { Configuration, Identity, Phase, Suffrage } from "../../core/raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";
 
 /**
@@ -73,7 +73,7 @@ export interface PeerStatus {
   readonly id: NodeId;
   readonly region: string;
   readonly matchIndex: Index;
-  readonly part: Part;
+  readonly suffrage: Suffrage;
   /** Always true for a member that is not a learner. */
   readonly caughtUp: boolean;
   readonly lag: number;

@@ -3,12 +3,12 @@ import type { ClusterMember, ClusterStatus, ShardSplit } from "../../../src/clie
 import { healthOf, lacksMajority, toleranceText } from "../../../src/client/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
-  ...{ id, region: `region-${id}`, part: "voter", state: "started" },
+  ...{ id, region: `region-${id}`, suffrage: "voter", state: "started" },
   ...member,
 });
 
 function status(members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus {
-  const voters = members.filter(({ part }) => part === "voter").map(({ id }) => id);
+  const voters = members.filter(({ suffrage }) => suffrage === "voter").map(({ id }) => id);
   return {
     ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
     ...{ lastTransfer: null, storageFull: false, unhealthySubscriptions: [], members },

@@ -186,7 +186,7 @@ describe("clusters", () => {
 
 describe("with a lost majority", () => {
   const requests: string[] = [];
-  const member = (id: number, more: object) => ({ id, region: "weur", part: "voter", ...more });
+  const member = (id: number, more: object) => ({ id, region: "weur", suffrage: "voter", ...more });
   const lost = { state: "unreachable" };
   const configuration = { index: 1, state: "stable", voters: [1, 2, 3, 4, 5], outgoing: [], learners: [] };
   const members = [

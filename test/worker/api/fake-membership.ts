@@ -1,5 +1,5 @@
 import type { Members } from "../../../src/core/raft/configuration.ts";
-import { type Configuration, membersOf, partOf, votersOf } from "../../../src/core/raft/configuration.ts";
+import { type Configuration, membersOf, suffrageOf, votersOf } from "../../../src/core/raft/configuration.ts";
 import {
   type ChangeRefusal,
   type MembersChange,
@@ -65,13 +65,13 @@ export function peersOf(
   lastIndex: number,
 ): readonly PeerStatus[] {
   return membersOf(configuration).map((id) => {
-    const part = partOf(configuration, id);
-    const matchIndex = toIndex(part === "learner" ? Math.floor(lastIndex / 2) : lastIndex);
+    const suffrage = suffrageOf(configuration, id);
+    const matchIndex = toIndex(suffrage === "learner" ? Math.floor(lastIndex / 2) : lastIndex);
     const lag = lastIndex - matchIndex;
     const silentMs = id === leader ? null : 5;
     const region = configuration.regions[id] ?? "";
     const mode = id === leader ? null : "replicate";
     const appendShare = id === leader ? 1 : 0;
-    return { id, region, part, matchIndex, lag, caughtUp: lag === 0, silentMs, mode, appendShare };
+    return { id, region, suffrage, matchIndex, lag, caughtUp: lag === 0, silentMs, mode, appendShare };
   });
 }

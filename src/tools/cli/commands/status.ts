@@ -105,9 +105,9 @@ function storageOf(member: ClusterMember): string {
   return share === null ? "" : percent(share);
 }
 
-function roleOf({ state, role, part }: ClusterMember): string {
+function roleOf({ state, role, suffrage }: ClusterMember): string {
   if (state !== "started") return styled("red", state);
-  const name = part === "learner" ? part : (role ?? state);
+  const name = suffrage === "learner" ? suffrage : (role ?? state);
   return name === "leader" ? styled("green", name) : name;
 }
 

@@ -1,5 +1,5 @@
 import { shardIdOf } from "../../../core/log/slot.ts";
-import { partOf } from "../../../core/raft/configuration.ts";
+import { suffrageOf } from "../../../core/raft/configuration.ts";
 import { shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -92,10 +92,10 @@ const healthFacts = [
 
 function summaryOf(report: ShardReport): ShardOutput {
   const { members, ...others } = stateOf(report);
-  const brief = members.map(({ id, region, part, state, ...facts }) => ({
+  const brief = members.map(({ id, region, suffrage, state, ...facts }) => ({
     id,
     region,
-    part,
+    suffrage,
     state,
     ...Object.fromEntries(healthFacts.map((name) => [name, facts[name]])),
   }));
@@ -116,18 +116,18 @@ function memberOf(
   { id, region }: NodeAddress,
   { found, errors, leader, configuration }: ShardStatus,
 ): Member {
-  const part = configuration === null ? "voter" : partOf(configuration, id);
+  const suffrage = configuration === null ? "voter" : suffrageOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
   // What the leader knew of this member's log is no longer true.
   if (status === "absent" || (status !== "unreachable" && isAbandoned(status)))
-    return { id, region, part, state: "absent" };
+    return { id, region, suffrage, state: "absent" };
   const own = status === "unreachable" ? undefined : status;
   const peer = leader?.peers.find((candidate) => candidate.id === id);
   const facts = Object.entries(memberFacts).map(([name, { read }]) => [name, read({ own, peer, leader })]);
   const state = own
     ? { state: own.damage === undefined ? own.phase : "damaged" }
     : { state: "unreachable", error: errors.get(id)?.message };
-  return { id, region, part, ...state, ...Object.fromEntries(facts) };
+  return { id, region, suffrage, ...state, ...Object.fromEntries(facts) };
 }
 
 /** Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one without storage. */
@@ -150,7 +150,7 @@ function fact<S extends z.ZodType>(
 
 /** A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered yet. */
 const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
-  peer?.matchIndex === 0 && peer.mode === "probe" && peer.part !== "learner" ? undefined : peer;
+  peer?.matchIndex === 0 && peer.mode === "probe" && peer.suffrage !== "learner" ? undefined : peer;
 
 /**
  * What is reported of a member: the type, the meaning and the source of each field. This table gives the JSON, its
@@ -236,7 +236,7 @@ export const memberFacts = {
   ),
   lag: fact(z.int(), "Entries that it lacks, as the leader sees it.", ({ peer }) => known(peer)?.lag),
   caught_up: fact(z.boolean(), "Only for a learner: whether it keeps up with new entries.", ({ peer }) =>
-    peer?.part === "learner" ? peer.caughtUp : undefined,
+    peer?.suffrage === "learner" ? peer.caughtUp : undefined,
   ),
   mode: fact(
     z.enum(["probe", "replicate", "snapshot"]).nullable(),
@@ -268,7 +268,7 @@ const memberOutput = z
   .object({
     id: z.int().describe("The member's number. It is never used again."),
     region: z.string().describe("Its location hint."),
-    part: z
+    suffrage: z
       .enum(["voter", "learner", "outgoing"])
       .describe(
         "`learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete.",
@@ -362,7 +362,9 @@ export const statusOutput = z
       follows_writers: true,
       last_transfer: null,
       configuration: configurationExample,
-      members: [{ id: 1, region: "weur", part: "voter", state: "started", role: "leader", term: 1, lag: 0 }],
+      members: [
+        { id: 1, region: "weur", suffrage: "voter", state: "started", role: "leader", term: 1, lag: 0 },
+      ],
     },
   });
 

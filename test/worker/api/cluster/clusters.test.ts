@@ -119,7 +119,7 @@ describe("the cluster", () => {
     expect(await api.send("GET", "/v1/logs/a", { cf: location })).toMatchObject({ status: 200 });
     // Not what its leader still believes of its log.
     expect((await api.send("GET", "/v1/cluster")).json.members[2]).toEqual({
-      ...{ id: 3, region: expect.any(String), part: "voter", state: "absent" },
+      ...{ id: 3, region: expect.any(String), suffrage: "voter", state: "absent" },
     });
   });
 
@@ -233,7 +233,7 @@ describe("a shard whose nodes have all lost their storage", () => {
 });
 
 describe("the status of a cluster", () => {
-  const member = (id: number, region: string) => ({ id, region, part: "voter", match_index: 1, lag: 0 });
+  const member = (id: number, region: string) => ({ id, region, suffrage: "voter", match_index: 1, lag: 0 });
 
   test("names the subscriptions that have stopped, fail, or wait for long, each once", async () => {
     const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });

@@ -27,7 +27,7 @@ describe("a change of members", () => {
     });
     expect(api.nodes.touched.get("main/4")).toBe("oc");
     expect((await status()).members[3]).toMatchObject({
-      ...{ id: 4, region: "oc", part: "voter", state: "started" },
+      ...{ id: 4, region: "oc", suffrage: "voter", state: "started" },
     });
     await remove(4);
     expect((await change({ add: [{ region: "oc" }] })).json.added).toEqual([5]);
@@ -87,7 +87,7 @@ describe("while new members catch up", () => {
   test("the status says how far they are", async () => {
     const { configuration, members } = await status();
     expect(configuration).toMatchObject({ state: "learning", learners: [4], leaving: [1] });
-    expect(members[3]).toMatchObject({ part: "learner", match_index: 1, lag: 1, caught_up: false });
+    expect(members[3]).toMatchObject({ suffrage: "learner", match_index: 1, lag: 1, caught_up: false });
     expect(members[0]).not.toHaveProperty("caught_up");
   });
 

@@ -22,7 +22,7 @@ describe("the status", () => {
     expect(json.shards[2].members[0]).toEqual({
       id: 1,
       region: "wnam",
-      part: "voter",
+      suffrage: "voter",
       state: "unreachable",
       error: "down",
     });
