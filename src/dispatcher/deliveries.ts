@@ -11,13 +11,14 @@ import {
   finished,
   isHeldBack,
   isToDeliver,
-  looked,
+  scanned,
 } from "../protocol/subscriptions/wake-transitions.ts";
 import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { Backend } from "../routing/subscription-store.ts";
+import type { DispatcherHost } from "./host.ts";
 import type { Keyring } from "./keyring.ts";
 import { type ChangedLogs, type KnownSubscription, unionOf } from "./known.ts";
-import type { DispatcherHost, Registry } from "./registry.ts";
+import type { Registry } from "./registry.ts";
 import type { StreamLookup } from "./stream-lookup.ts";
 import { callWebhook, type DeliveryResult } from "./webhook.ts";
 
@@ -48,7 +49,7 @@ export interface WorkDeps {
   readonly host: DispatcherHost;
 }
 
-/** Looks for work, wakes the subscriptions that have some, and delivers the wakes. The replicated state says what is due. */
+/** Scans for work, wakes the subscriptions that have some, and delivers the wakes. The replicated state says what is due. */
 export class Deliveries {
   readonly #registry: Registry;
   readonly #deps: WorkDeps;
@@ -73,18 +74,18 @@ export class Deliveries {
     if (known.deliveringUntil !== null && known.deliveringUntil <= now) known.deliveringUntil = null;
     // No wake is issued before the webhook can be called, because its lease would begin too early.
     if (this.mustQueue(known)) return;
-    if (!this.#registry.isLocked(known)) return this.#deliverAfter(this.#look(known), known);
-    known.hasLateLook = true;
+    if (!this.#registry.isLocked(known)) return this.#deliverAfter(this.#scan(known), known);
+    known.hasLateScan = true;
     this.#registry.arm(known);
-    const look = this.#look(known).finally(() => {
-      known.hasLateLook = false;
+    const scan = this.#scan(known).finally(() => {
+      known.hasLateScan = false;
     });
-    void this.#deliverAfter(look, known).then(() => this.callNext());
+    void this.#deliverAfter(scan, known).then(() => this.callNext());
   }
 
-  async #deliverAfter(look: Promise<void>, known: KnownSubscription): Promise<void> {
+  async #deliverAfter(scan: Promise<void>, known: KnownSubscription): Promise<void> {
     try {
-      await look;
+      await scan;
       this.#deliver(known);
       this.#registry.arm(known);
     } catch (error) {
@@ -93,7 +94,7 @@ export class Deliveries {
   }
 
   /** Checks an idle subscription with notifications, and wakes it if there is work. */
-  async #look(known: KnownSubscription): Promise<void> {
+  async #scan(known: KnownSubscription): Promise<void> {
     let notified: ChangedLogs = new Set();
     try {
       let isChecked = false;
@@ -102,8 +103,8 @@ export class Deliveries {
         notified = unionOf(notified, known.takeNotifications());
         isChecked = subscription.wake === null && !isHeldBack(subscription, now);
         if (!isChecked || !(await this.#mayHaveWork(subscription, notified))) return subscription;
-        const look = await this.#deps.streams.look(subscription, notified);
-        return looked(subscription, look, newWakeId(), now);
+        const scan = await this.#deps.streams.scan(subscription, notified);
+        return scanned(subscription, scan, newWakeId(), now);
       });
       if (isChecked) notified = new Set();
     } finally {
@@ -116,7 +117,7 @@ export class Deliveries {
    * deleted stream may free a link.
    */
   async #mayHaveWork(subscription: Subscription, notified: ChangedLogs): Promise<boolean> {
-    if (notified === "all" || (subscription.lacksRoom && notified.size > 0)) return true;
+    if (notified === "all" || (subscription.overflows && notified.size > 0)) return true;
     return notified.size > 0 && this.#deps.streams.havePending(subscription, notified);
   }
 

@@ -6,7 +6,7 @@ import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { tenantQuotaOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
 import { backendOf } from "../routing/subscription-store.ts";
-import type { StorageKey } from "./registry.ts";
+import type { StorageKey } from "./host.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** How late an alarm may be before it counts as lost, ms. */

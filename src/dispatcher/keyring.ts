@@ -3,7 +3,7 @@ import { calculateJwkThumbprint } from "jose/jwk/thumbprint";
 import type * as z from "../protocol/http/zod.ts";
 import type { CallerKeys } from "../protocol/subscriptions/operation.ts";
 import type { publicKeyOutput } from "../protocol/subscriptions/output.ts";
-import type { DispatcherHost } from "./registry.ts";
+import type { DispatcherHost } from "./host.ts";
 
 /**
  * The keys of a cluster's subscriptions, created when they are needed, and rotated on schedule. The object keeps them itself,

@@ -3,7 +3,7 @@ import { isMatched } from "../protocol/subscriptions/links.ts";
 import type { Link } from "../protocol/subscriptions/state.ts";
 import { dueAt } from "../protocol/subscriptions/wake-transitions.ts";
 import type { Stored } from "../routing/subscription-store.ts";
-import type { DispatcherHost } from "./registry.ts";
+import type { DispatcherHost } from "./host.ts";
 
 /** Streams that may have unchecked records; "all": any stream may. */
 export type ChangedLogs = ReadonlySet<string> | "all";
@@ -22,21 +22,21 @@ export class KnownSubscription {
   /** The id of the wake that has been queued, kept until its call begins. Its lease does not run meanwhile. */
   queuedWakeId: string | null = null;
   /**
-   * Whether a look is in progress that the alarm did not wait for, because another step of this subscription was running. That look
+   * Whether a scan is in progress that the alarm did not wait for, because another step of this subscription was running. That scan
    * may have taken the notifications.
    */
-  hasLateLook = false;
+  hasLateScan = false;
   /**
    * The order among due subscriptions, lowest first: the time when an alarm last processed this subscription. A new instance may
-   * have to look at all subscriptions, and begins with the subscriptions that have notifications.
+   * have to scan all subscriptions, and begins with the subscriptions that have notifications.
    */
   rank = 0;
   #stored: Stored;
   #notified: ChangedLogs;
   /** Whether a report has named one of its streams since this instance started. */
   #isBusy = false;
-  /** The earliest time to repeat a look that had a gap, ms since the epoch. A report ends this pause. */
-  #looksAgainAt = 0;
+  /** The earliest time to repeat a scan that had a gap, ms since the epoch. A report ends this pause. */
+  #scansAgainAt = 0;
 
   /** `isChecked`: it has no unchecked notifications from before. Otherwise any of its streams may have records. */
   constructor(stored: Stored, isChecked = false) {
@@ -77,7 +77,7 @@ export class KnownSubscription {
    */
   get isQuiet(): boolean {
     return (
-      this.#stored.subscription.wake === null && !this.hasNotifications && !this.hasLateLook && !this.#isBusy
+      this.#stored.subscription.wake === null && !this.hasNotifications && !this.hasLateScan && !this.#isBusy
     );
   }
 
@@ -95,13 +95,13 @@ export class KnownSubscription {
       this.#isBusy = true;
       if (this.rank === 0) this.rank = -1;
     }
-    if (notified === "all" || notified.size > 0) this.#looksAgainAt = 0;
+    if (notified === "all" || notified.size > 0) this.#scansAgainAt = 0;
     this.addNotifications(notified);
   }
 
-  /** Notes that a look had a gap. All streams are checked again at `at`, or at once if another notification comes. */
+  /** Notes that a scan had a gap. All streams are checked again at `at`, or at once if another notification comes. */
   missed(at: number): void {
-    if (!this.hasNotifications) this.#looksAgainAt = at;
+    if (!this.hasNotifications) this.#scansAgainAt = at;
     this.addNotifications("all");
   }
 
@@ -121,7 +121,7 @@ export class KnownSubscription {
     if (this.isQueued) return null;
     const { subscription } = this.#stored;
     const at = dueAt(subscription, this.hasNotifications);
-    if (subscription.wake === null) return at === null ? null : Math.max(at, this.#looksAgainAt);
+    if (subscription.wake === null) return at === null ? null : Math.max(at, this.#scansAgainAt);
     if (this.deliveringUntil === null) return at;
     return Math.min(this.deliveringUntil, subscription.wake.lease?.until ?? this.deliveringUntil);
   }
@@ -136,12 +136,12 @@ export function unionOf(a: ChangedLogs, b: ChangedLogs): ChangedLogs {
   return a === "all" || b === "all" ? "all" : new Set([...a, ...b]);
 }
 
-/** The most versions in the hint, which is one row. A new instance looks at the subscriptions that did not fit. */
+/** The most versions in the hint, which is one row. A new instance scans the subscriptions that did not fit. */
 const versionsMax = 50_000;
 
 /**
  * A stored hint that lists the versions of the subscriptions that are idle and have no unchecked notifications. A new instance need not
- * look at their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
+ * scan their streams (decision 9). A version is the index of a write, so each write takes its subscription out of the hint.
  */
 export class Checked {
   readonly #host: Pick<DispatcherHost, "save" | "saved">;
@@ -185,7 +185,7 @@ export class Checked {
   }
 
   /**
-   * Rewrites the hint from all subscriptions. No look may be in progress, because a look takes the notifications out of its subscription.
+   * Rewrites the hint from all subscriptions. No scan may be in progress, because a scan takes the notifications out of its subscription.
    */
   renew(subscriptions: readonly KnownSubscription[]): void {
     const versions = subscriptions.filter(({ isQuiet }) => isQuiet).map(({ stored }) => stored.version);

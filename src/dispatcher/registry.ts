@@ -7,6 +7,7 @@ import type { RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import type { RequestHeader } from "../protocol/transport/requests.ts";
 import type { SubscriptionDelays } from "../protocol/transport/status.ts";
 import type { Store, Stored } from "../routing/subscription-store.ts";
+import type { DispatcherHost } from "./host.ts";
 import { type Checked, KnownSubscription } from "./known.ts";
 
 /** How often a change is tried again if another writer was faster. */
@@ -21,28 +22,8 @@ const safetyMs = 60_000;
  */
 const pausedMsMax = 2_000;
 
-/** The pause before a look that had a gap is repeated, ms. */
+/** The pause before a scan that had a gap is repeated, ms. */
 const gapMs = 2_000;
-
-/** What the subscriptions of a cluster need from their Durable Object. */
-export interface DispatcherHost {
-  /** The time, ms since the epoch. */
-  now(): number;
-  /** Uniform in [0, 1). */
-  random(): number;
-  /** Sets the alarm for `at` or earlier, ms since the epoch. It fires even if this instance is lost. */
-  arm(at: number): void;
-  /** Keeps a text, even if this object is lost. */
-  save(name: StorageKey, text: string): void;
-  /** What was saved last under this name; null: nothing yet. */
-  saved(name: StorageKey): string | null;
-}
-
-/**
- * What the object stores itself, in addition to its alarm: the delays, owners and checked versions of the subscriptions as JSON,
- * their keys, and when a subscription was last changed.
- */
-export type StorageKey = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
 
 /**
  * A step of a subscription, computed from its current state. It may be computed several times, and is written once. If it
@@ -64,7 +45,7 @@ export class Registry {
   readonly #limiter: RateLimiter;
   readonly #checked: Checked;
   readonly #known = new Map<string, KnownSubscription>();
-  /** Steps of one subscription take turns, because concurrent ones would only conflict. */
+  /** Steps of one subscription run one at a time, because concurrent ones would only conflict. */
   readonly #mutex = new KeyedMutex<KnownSubscription>();
   /** How many writes are in flight. */
   #writing = 0;
@@ -156,7 +137,7 @@ export class Registry {
       await this.#reload(subscription.id);
       return false;
     }
-    if (subscription.lacksRoom) warnOfNoRoom(subscription.id);
+    if (subscription.overflows) warnOfOverflow(subscription.id);
     this.#learn({ subscription, version });
     this.#saveMetrics();
     return true;
@@ -183,14 +164,14 @@ export class Registry {
   /** Makes sure that due work of this subscription is done, once its tenant's quota allows it. */
   arm(known: KnownSubscription): void {
     this.#checked.dropNotified([known]);
-    // A late look does the work that is due. Until the look ends, the alarm is only needed if this object is lost.
-    const at = known.hasLateLook ? this.#host.now() + pausedMsMax : known.nextAt();
+    // A late scan does the work that is due. Until the scan ends, the alarm is only needed if this object is lost.
+    const at = known.hasLateScan ? this.#host.now() + pausedMsMax : known.nextAt();
     const waitMs = Math.min(pausedMsMax, this.#limiter.waitMs(known.tenant));
     if (at !== null) this.#host.arm(waitMs === 0 ? at : Math.max(at, this.#host.now() + waitMs));
   }
 
-  /** Makes sure that a look with a gap is repeated. The shard may have sent its notification already, and will not do so again. */
-  lookAgain(id: string): void {
+  /** Makes sure that a scan with a gap is repeated. The shard may have sent its notification already, and will not do so again. */
+  scanAgain(id: string): void {
     const known = this.find(id);
     known?.missed(this.#host.now() + gapMs);
     if (known !== null) this.arm(known);
@@ -201,7 +182,7 @@ export class Registry {
     const written = await this.#put(subscription, version);
     if (written === null) await this.#reload(id);
     else {
-      if (subscription.lacksRoom && !known.stored.subscription.lacksRoom) warnOfNoRoom(id);
+      if (subscription.overflows && !known.stored.subscription.overflows) warnOfOverflow(id);
       known.learn({ subscription, version: written });
     }
     this.arm(known);
@@ -244,14 +225,14 @@ export class Registry {
     for (const stored of there) this.#learn(stored);
     // No notification arrives when other subscriptions make room, so check for that here.
     for (const known of this.all())
-      if (this.#hasGainedRoom(known.stored.subscription)) known.addNotifications("all");
+      if (this.#hasGainedLinks(known.stored.subscription)) known.addNotifications("all");
     this.#checked.loaded();
     this.#saveMetrics();
     this.#isLoaded = true;
   }
 
-  #hasGainedRoom(subscription: Subscription): boolean {
-    return subscription.lacksRoom !== false && subscription.links.length < this.linksMax(subscription);
+  #hasGainedLinks(subscription: Subscription): boolean {
+    return subscription.overflows !== false && subscription.links.length < this.linksMax(subscription);
   }
 
   /** Saves the delays and owners, so that `GET /metrics` reads no subscription and wakes no sleeping cluster. */
@@ -289,7 +270,7 @@ export class Registry {
   }
 }
 
-function warnOfNoRoom(id: string): void {
+function warnOfOverflow(id: string): void {
   console.warn(`the subscription ${id} matches more streams than it may have: some of them cause no wakes`);
 }
 

@@ -10,8 +10,8 @@ import {
   firstLinks,
   hasRecords,
   isMatched,
-  type Look,
   linked,
+  type Scan,
   unlinked,
 } from "../protocol/subscriptions/links.ts";
 import type {
@@ -33,7 +33,7 @@ import type { Store } from "../routing/subscription-store.ts";
 import type { WorkDeps } from "./deliveries.ts";
 import { type Registry, type Step, untilWritten } from "./registry.ts";
 
-const noLook: Look = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
+const noScan: Scan = { ends: new Map(), found: [], isWhole: false, linksMax: 0 };
 
 const ok = (body: unknown): OperationReply => ({ status: 200, body });
 const noContent = (): OperationReply => ({ status: 204, body: null });
@@ -99,7 +99,7 @@ export class Operations {
       throw new Refusal("SUBSCRIPTION_ALREADY_EXISTS", `The subscription ${id} has another configuration.`);
     if (there.retry === null) return there;
     const resumed = await this.#registry.change(id, (subscription) => ({ ...subscription, retry: null }));
-    this.#lookSoon(id);
+    this.#scanSoon(id);
     return resumed;
   }
 
@@ -108,7 +108,7 @@ export class Operations {
     const { id, prefix, limits, configuration, streamRoot } = creation;
     const quotas = await this.#quotasOf(creation);
     this.#assertQuota(creation, quotas);
-    const { links, lacksRoom } = await this.#firstLinks(creation);
+    const { links, overflows } = await this.#firstLinks(creation);
     await this.#markShards(prefix);
     this.#assertFits(creation, links);
     // Other creations may have taken the room meanwhile.
@@ -123,14 +123,14 @@ export class Operations {
       incarnation: crypto.randomUUID(),
       configurationHash: hash,
       createdAt: this.#deps.host.now(),
-      lacksRoom,
+      overflows,
       generation: 0,
       wake: null,
       retry: null,
     };
     const header = quotas.length === 0 ? undefined : { tenant: prefix, ...(limits && { limits }) };
     if (!(await this.#registry.add(subscription, header))) return null;
-    this.#lookSoon(id);
+    this.#scanSoon(id);
     return subscription;
   }
 
@@ -165,8 +165,8 @@ export class Operations {
     throw new Refusal("INVALID_REQUEST", message);
   }
 
-  /** With `acks`, the acknowledged streams are linked first. Other matching streams that do not fit are left for later looks. */
-  async #firstLinks(creation: Creation): Promise<Pick<Subscription, "links" | "lacksRoom">> {
+  /** With `acks`, the acknowledged streams are linked first. Other matching streams that do not fit are left for later scans. */
+  async #firstLinks(creation: Creation): Promise<Pick<Subscription, "links" | "overflows">> {
     const { configuration, prefix, acks } = creation;
     const listed = (acks ?? []).map(({ stream }) => stream);
     const matching = await this.#deps.streams.matching(prefix, configuration);
@@ -175,7 +175,7 @@ export class Operations {
       ...listed.filter((path) => !isMatched(configuration, path)),
     ]);
     const ends = await this.#deps.streams.ends(prefix, [...new Set([...named, ...listed, ...matching])]);
-    if (!acks) return { links: firstLinks(configuration, { found: matching, ends }), lacksRoom: false };
+    if (!acks) return { links: firstLinks(configuration, { found: matching, ends }), overflows: false };
     const there = acks.filter(({ stream }) => ends.has(stream));
     const room = Math.max(0, this.#registry.linksMax(creation) - named.size);
     const others = [...new Set([...there.map(({ stream }) => stream), ...matching])].filter(
@@ -186,7 +186,7 @@ export class Operations {
       { found: others.slice(0, room), ends },
     );
     const isWorkLeftOut = others.slice(room).some((path) => hasRecords(ends.get(path)));
-    return { links: begun(links, there, ends), lacksRoom: isWorkLeftOut ? "since-creation" : false };
+    return { links: begun(links, there, ends), overflows: isWorkLeftOut ? "since-creation" : false };
   }
 
   /** Links more streams, at their tails (§6.4). */
@@ -198,29 +198,29 @@ export class Operations {
       return after;
     });
     // Records that were appended between the read of the tail and the link have caused no wake.
-    this.#lookSoon(id);
+    this.#scanSoon(id);
   }
 
   async #unlink(id: string, path: string): Promise<void> {
-    const { lacksRoom } = await this.#change(id, (subscription) => unlinked(subscription, path));
-    if (lacksRoom) this.#lookSoon(id);
+    const { overflows } = await this.#change(id, (subscription) => unlinked(subscription, path));
+    if (overflows) this.#scanSoon(id);
   }
 
   /** Leases the wake in flight, or a new one, to a worker (§7.2). */
   async #claim(id: string, worker: string, tenant: string): Promise<z.infer<typeof claimOutput>> {
-    let look = noLook;
+    let scan = noScan;
     const after = await this.#change(id, async (subscription, now) => {
-      look = subscription.wake?.lease ? noLook : await this.#lookAll(subscription, tenant);
-      const next = claimed(subscription, worker, look, newWakeId(), now);
+      scan = subscription.wake?.lease ? noScan : await this.#scanAll(subscription, tenant);
+      const next = claimed(subscription, worker, scan, newWakeId(), now);
       // The work may be in the gap.
-      if (next.wake === null && look.gap !== undefined) throw look.gap.problem;
+      if (next.wake === null && scan.gap !== undefined) throw scan.gap.problem;
       return next;
     });
     const { generation, wake, configuration } = after;
     if (wake === null)
       throw new Refusal("NO_PENDING_WORK", "No stream has records that were not acknowledged.");
     const token = await mintToken(after, this.#deps.keys.secret(), tenant);
-    const streams = currentStreams(after, look.ends);
+    const streams = currentStreams(after, scan.ends);
     return { wake_id: wake.id, generation, token, streams, lease_ttl_ms: configuration.leaseTtlMs };
   }
 
@@ -230,11 +230,11 @@ export class Operations {
     const { wake, retry } = await this.#change(id, async (subscription, now, random) => {
       assertType(subscription, kind === "callback" ? "webhook" : "pull-wake");
       await assertToken(token, this.#deps.keys.secret(), subscription, ref);
-      const look = acks.length === 0 && !isDone ? noLook : await this.#lookAll(subscription, tenant);
-      const { gap } = look;
+      const scan = acks.length === 0 && !isDone ? noScan : await this.#scanAll(subscription, tenant);
+      const { gap } = scan;
       // An acknowledgement for a stream in the gap would be ignored, as for a deleted stream.
       if (gap !== undefined && acks.some(({ stream }) => gap.paths.has(stream))) throw gap.problem;
-      return acked(subscription, ref, request, look, { wakeId: newWakeId(), now, random });
+      return acked(subscription, ref, request, scan, { wakeId: newWakeId(), now, random });
     });
     const hasNext = wake !== null || (retry !== null && !isStopped(retry));
     return { ok: true, next_wake: isDone && hasNext };
@@ -244,8 +244,8 @@ export class Operations {
   async #release({ id, token, ref }: WakeRequest, tenant: string): Promise<void> {
     await this.#change(id, async (subscription, now, random) => {
       await assertToken(token, this.#deps.keys.secret(), subscription, ref);
-      const look = await this.#lookAll(subscription, tenant);
-      return released(subscription, ref, look, { wakeId: newWakeId(), now, random });
+      const scan = await this.#scanAll(subscription, tenant);
+      return released(subscription, ref, scan, { wakeId: newWakeId(), now, random });
     });
   }
 
@@ -256,15 +256,15 @@ export class Operations {
   }
 
   /**
-   * Looks at the linked streams, and at changed streams that are not linked yet. Notifications are kept until the subscription is
+   * Scans the linked streams, and at changed streams that are not linked yet. Notifications are kept until the subscription is
    * idle again.
    */
-  #lookAll(subscription: Subscription, tenant: string): Promise<Look> {
+  #scanAll(subscription: Subscription, tenant: string): Promise<Scan> {
     const notified = this.#registry.find(subscription.id)?.notified ?? new Set();
-    return this.#deps.streams.look(subscription, notified, tenant);
+    return this.#deps.streams.scan(subscription, notified, tenant);
   }
 
-  #lookSoon(id: string): void {
+  #scanSoon(id: string): void {
     const known = this.#registry.find(id);
     known?.addNotifications("all");
     if (known !== null) this.#registry.arm(known);

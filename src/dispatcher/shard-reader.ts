@@ -29,7 +29,7 @@ export class ShardReader {
     return this.#backend.shards;
   }
 
-  /** How many shards a look must be ready for. A shard that has not answered yet may name many more. */
+  /** How many shards a scan must be ready for. A shard that has not answered yet may name many more. */
   get shardsAtMost(): number {
     const { shards } = this;
     return shards.every((shard) => this.#answered.has(shard)) ? shards.length : shardsMax;

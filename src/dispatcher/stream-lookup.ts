@@ -3,10 +3,10 @@ import { Problem } from "../protocol/http/problem.ts";
 import { literalPrefix } from "../protocol/subscriptions/glob.ts";
 import {
   type EndsByPath,
-  hasRoomAgain,
+  hasFreeLinks,
   isMatched,
   isPending,
-  type Look,
+  type Scan,
   type StreamEnds,
 } from "../protocol/subscriptions/links.ts";
 import type { Subscription, SubscriptionConfiguration } from "../protocol/subscriptions/state.ts";
@@ -55,7 +55,7 @@ export class StreamLookup {
    * Asks the shard of each name. A fork lives with its source, and a split may have moved any stream. So then the other shards are
    * asked for the missing names, also the shards that the answers have named.
    */
-  async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Look, "ends" | "gap">> {
+  async #ends(tenant: string, paths: readonly string[]): Promise<Pick<Scan, "ends" | "gap">> {
     const { shards } = this.#reader;
     const ends = new Map<string, StreamEnds>();
     const homeOf = (slot: number) => shards.findLast((shard) => shard <= slot);
@@ -138,18 +138,18 @@ export class StreamLookup {
   }
 
   /**
-   * Looks at the linked streams and at the unlinked streams in `notified`. It looks at every match of the pattern if `notified` is "all",
-   * or if streams were left out for lack of room and there is room again. A look with a gap is repeated later.
+   * Scans the linked streams and at the unlinked streams in `notified`. It scans every match of the pattern if `notified` is "all",
+   * or if streams were left out for lack of room and there is room again. A scan with a gap is repeated later.
    */
-  async look(subscription: Subscription, notified: ChangedLogs, tenant = subscription.prefix): Promise<Look> {
-    const first = await this.#look(subscription, notified, tenant);
-    const isEnough = notified === "all" || !hasRoomAgain(subscription, first);
-    const look = isEnough ? first : await this.#look(subscription, "all", tenant);
-    if (look.gap !== undefined) this.#registry.lookAgain(subscription.id);
-    return look;
+  async scan(subscription: Subscription, notified: ChangedLogs, tenant = subscription.prefix): Promise<Scan> {
+    const first = await this.#scan(subscription, notified, tenant);
+    const isEnough = notified === "all" || !hasFreeLinks(subscription, first);
+    const scan = isEnough ? first : await this.#scan(subscription, "all", tenant);
+    if (scan.gap !== undefined) this.#registry.scanAgain(subscription.id);
+    return scan;
   }
 
-  async #look(subscription: Subscription, notified: ChangedLogs, tenant: string): Promise<Look> {
+  async #scan(subscription: Subscription, notified: ChangedLogs, tenant: string): Promise<Scan> {
     const { configuration, links } = subscription;
     const isLinked = new Set(links.map(({ path }) => path));
     const { paths, problem }: Matches =

@@ -12,9 +12,10 @@ import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backend, Store } from "../routing/subscription-store.ts";
 import { Deliveries, type WorkDeps } from "./deliveries.ts";
+import type { DispatcherHost } from "./host.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
-import { type DispatcherHost, KeyedMutex, Registry } from "./registry.ts";
+import { KeyedMutex, Registry } from "./registry.ts";
 import { Operations } from "./serve-operation.ts";
 import { ShardReader } from "./shard-reader.ts";
 import { StreamLookup } from "./stream-lookup.ts";
@@ -25,8 +26,8 @@ import { StreamLookup } from "./stream-lookup.ts";
  */
 const settledMax = 32;
 
-/** The most that the number of these subscriptions times the number of shards may be. A look may call each shard five times. */
-const shardLooksMax = 128;
+/** The most that the number of these subscriptions times the number of shards may be. A scan may call each shard five times. */
+const shardScansMax = 128;
 
 /** How far a tenant may be beyond its quota, ms. A tenant with a larger debt does not get its changed paths matched. */
 const debtMsMax = 100;
@@ -34,7 +35,7 @@ const debtMsMax = 100;
 /** How many changed streams are remembered until the subscriptions are read. */
 const earlyMax = 1_000;
 
-/** How long an operation waits for the turn of its tenant, ms. */
+/** How long an operation waits for the quota of its tenant, ms. */
 const quotaWaitMsMax = 2_000;
 
 /**
@@ -149,7 +150,7 @@ export class Subscriptions {
     return isChange(operation) ? this.#changes.inOrder(operation, serve) : this.#load().then(serve);
   }
 
-  /** Waits for the tenant's turn. Rejects with the problem `too-many-requests` after `quotaWaitMsMax`, before the caller gives up. */
+  /** Waits until the tenant is within its quota. Rejects with the problem `too-many-requests` after `quotaWaitMsMax`, before the caller gives up. */
   #awaitQuota(tenant: string, charge: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const stopTimer = byTimer(quotaWaitMsMax, () => {
@@ -188,7 +189,7 @@ export class Subscriptions {
 
   /**
    * Matches changed paths against a subscription. The matching can't wait. So it is skipped for a tenant far beyond its quota:
-   * all streams of the subscription are checked instead, in the tenant's turn.
+   * all streams of the subscription are checked instead, when the quota allows it.
    */
   #notify(known: KnownSubscription, paths: readonly string[] | null): void {
     const own = paths?.filter((path) => path.startsWith(known.tenant)) ?? null;
@@ -222,10 +223,10 @@ export class Subscriptions {
     const now = this.#host.now();
     const due = this.#registry.all().filter((known) => (known.nextAt() ?? Number.POSITIVE_INFINITY) <= now);
     const taken = new Set<KnownSubscription>();
-    const takenMax = Math.min(settledMax, Math.floor(shardLooksMax / this.#reader.shardsAtMost));
+    const takenMax = Math.min(settledMax, Math.floor(shardScansMax / this.#reader.shardsAtMost));
     for (const known of due.sort((a, b) => a.rank - b.rank)) {
       if (taken.size === takenMax) break;
-      if (known.hasLateLook || this.#deliveries.mustQueue(known) || this.#limiter.waitMs(known.tenant) > 0)
+      if (known.hasLateScan || this.#deliveries.mustQueue(known) || this.#limiter.waitMs(known.tenant) > 0)
         continue;
       // A wake takes two steps: one writes the wake, and one writes the result of its delivery.
       this.#limiter.charge(known.tenant, 2 * stepCostMs(known));

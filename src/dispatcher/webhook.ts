@@ -1,4 +1,4 @@
-import { boundedText } from "../protocol/http/bounded-text.ts";
+import { boundedText } from "../protocol/http/response-text.ts";
 import type * as z from "../protocol/http/zod.ts";
 import type { notificationOutput } from "../protocol/subscriptions/output.ts";
 import type { Subscription } from "../protocol/subscriptions/state.ts";

@@ -9,8 +9,8 @@ import { isolate } from "../routing/isolate.ts";
 import type { Region } from "../routing/regions.ts";
 import { setOwnRegions } from "../routing/shard.ts";
 import { createApp } from "./api/app.ts";
-import { type AppEnv, executionOf } from "./http/app-env.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
+import { type AppEnv, executionOf } from "./http/request-context.ts";
 import { streamRoutes } from "./streams/route-table.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */

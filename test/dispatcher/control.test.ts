@@ -116,7 +116,7 @@ describe("a subscription", () => {
     for (let at = 0; at <= LINKS_MAX; at += 1) await stage.appendSilently(`events/${at}`);
     expect((await stage.put("sub", { ...pull, pattern: "events/*", acks: [] })).status).toBe(201);
     await stage.fireAlarm();
-    expect(await stage.stored("sub")).toMatchObject({ lacksRoom: "since-creation" });
+    expect(await stage.stored("sub")).toMatchObject({ overflows: "since-creation" });
     expect(await linksOf("sub")).toHaveLength(LINKS_MAX);
   });
 

@@ -50,7 +50,7 @@ async function finish(reply: Awaited<ReturnType<typeof claim>>, acks: Readonly<R
 }
 
 describe("an object that has lost its memory", () => {
-  it("looks at no stream of a subscription that the notifications do not concern, instance after instance", async () => {
+  it("scans no stream of a subscription that the notifications do not concern, instance after instance", async () => {
     await settled({ ...pull, streams: ["manual/a"] });
     stage.backend.queries.length = 0;
     for (let instance = 0; instance < 3; instance += 1) {
@@ -265,7 +265,7 @@ describe("a subscription that was saved as checked", () => {
     });
   });
 
-  it("is woken if the object dies after a second alarm has fired during its look", async () => {
+  it("is woken if the object dies after a second alarm has fired during its scan", async () => {
     await settled(pull);
     await stage.appendSilently("events/a");
     stage.subscriptions.notify(null);
@@ -306,7 +306,7 @@ describe("a delivery that never ends", () => {
 });
 
 describe("an append between", () => {
-  it("the look and the end of a wake is not lost", async () => {
+  it("the scan and the end of a wake is not lost", async () => {
     await settled(pull);
     await stage.append("events/a");
     const claimed = await claim();
@@ -315,7 +315,7 @@ describe("an append between", () => {
     await stage.until(async () => expect(await stage.records(WAKE)).toMatchObject([{ generation: 2 }]));
   });
 
-  it("the look and the end of a wake is not lost if the object is lost", async () => {
+  it("the scan and the end of a wake is not lost if the object is lost", async () => {
     await settled(pull);
     await stage.append("events/a");
     const claimed = await claim();
@@ -331,7 +331,7 @@ describe("an append between", () => {
   });
 
   it.each(["events/a", "events/new"])(
-    "the look and the first write of a subscription is not lost: %s",
+    "the scan and the first write of a subscription is not lost: %s",
     async (path) => {
       await stage.append("events/a");
       stage.backend.mishaps.push(() => stage.append(path));
@@ -340,7 +340,7 @@ describe("an append between", () => {
     },
   );
 
-  it("the look and the link of a stream is not lost", async () => {
+  it("the scan and the link of a stream is not lost", async () => {
     await settled(pull);
     await stage.append("manual/a");
     stage.backend.mishaps.push(() => stage.append("manual/a"));

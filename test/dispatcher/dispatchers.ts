@@ -1,4 +1,4 @@
-import type { DispatcherHost } from "../../src/dispatcher/registry.ts";
+import type { DispatcherHost } from "../../src/dispatcher/host.ts";
 import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { dispatcherPaths } from "../../src/protocol/transport/dispatcher.ts";

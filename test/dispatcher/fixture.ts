@@ -1,5 +1,5 @@
 import { LINKS_MAX, subscriptionInput } from "../../src/protocol/subscriptions/configuration.ts";
-import type { EndsByPath, Look } from "../../src/protocol/subscriptions/links.ts";
+import type { EndsByPath, Scan } from "../../src/protocol/subscriptions/links.ts";
 import { Refusal } from "../../src/protocol/subscriptions/refusal.ts";
 import type {
   Subscription,
@@ -42,7 +42,7 @@ export function subscriptionOf(
       configurationHash: "hash",
       createdAt: 0,
     },
-    ...{ streamRoot: "https://server.example/v1/stream", lacksRoom: false, generation: 0 },
+    ...{ streamRoot: "https://server.example/v1/stream", overflows: false, generation: 0 },
     ...{ wake: null, retry: null },
     links: [{ path: "events/a", isExplicit: false, acked: 2, log: LOG, tail: 2 }],
     ...parts,
@@ -56,7 +56,7 @@ export function endsOf(tails: Readonly<Record<string, number>>): EndsByPath {
   );
 }
 
-export function lookAt(tails: Readonly<Record<string, number>>, found: readonly string[] = []): Look {
+export function scanOf(tails: Readonly<Record<string, number>>, found: readonly string[] = []): Scan {
   return { ends: endsOf(tails), found, isWhole: false, linksMax: LINKS_MAX };
 }
 

@@ -95,7 +95,7 @@ it("a verifier with a cached key set always knows the signing key, whatever is l
     fc.asyncProperty(steps, async (list) => {
       begin();
       await kid();
-      /** The published keys, and the time, at every look. */
+      /** The published keys, and the time, at every check. */
       const sets: { readonly at: number; readonly kids: readonly string[] }[] = [];
       for (const { ms, isLost } of list) {
         now += ms;

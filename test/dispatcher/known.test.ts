@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { KnownSubscription } from "../../src/dispatcher/known.ts";
-import { looked } from "../../src/protocol/subscriptions/wake-transitions.ts";
-import { lookAt, pull, subscriptionOf, TTL, webhook } from "./fixture.ts";
+import { scanned } from "../../src/protocol/subscriptions/wake-transitions.ts";
+import { pull, scanOf, subscriptionOf, TTL, webhook } from "./fixture.ts";
 
-const woken = looked(subscriptionOf(webhook), lookAt({ "events/a": 5 }), "w", 1_000);
+const woken = scanned(subscriptionOf(webhook), scanOf({ "events/a": 5 }), "w", 1_000);
 
 test("an older version that arrives late changes nothing", () => {
   const known = new KnownSubscription({ subscription: subscriptionOf(webhook), version: 7 });

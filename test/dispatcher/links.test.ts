@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { formatOffset } from "../../src/protocol/http/stream-offset.ts";
 import { firstLinks, isMatched, linked, relinked, unlinked } from "../../src/protocol/subscriptions/links.ts";
 import { currentStreams } from "../../src/protocol/subscriptions/view.ts";
-import { looked } from "../../src/protocol/subscriptions/wake-transitions.ts";
-import { endsOf, LOG, lookAt, pull, subscriptionOf, webhook } from "./fixture.ts";
+import { scanned } from "../../src/protocol/subscriptions/wake-transitions.ts";
+import { endsOf, LOG, pull, scanOf, subscriptionOf, webhook } from "./fixture.ts";
 
 const glob = (path: string, acked: number) => ({ path, isExplicit: false, acked, log: LOG, tail: acked });
 const explicit = (path: string, acked: number) => ({ ...glob(path, acked), isExplicit: true });
@@ -11,8 +11,8 @@ const explicit = (path: string, acked: number) => ({ ...glob(path, acked), isExp
 describe("the first links", () => {
   it("are at the tails of their streams, by name first", () => {
     const configuration = { ...webhook, streams: ["events/b", "other"] };
-    const look = lookAt({ "events/a": 3, "events/b": 4 }, ["events/a", "events/b"]);
-    expect(firstLinks(configuration, look)).toEqual([
+    const scan = scanOf({ "events/a": 3, "events/b": 4 }, ["events/a", "events/b"]);
+    expect(firstLinks(configuration, scan)).toEqual([
       glob("events/a", 3),
       explicit("events/b", 4),
       { ...explicit("other", 0), log: null },
@@ -65,37 +65,37 @@ describe("a link by name", () => {
 describe("a stream that is found", () => {
   it("is linked from its beginning once it has records", () => {
     const before = subscriptionOf(webhook);
-    const look = lookAt({ "events/a": 2, "events/b": 1, "events/c": 0 }, ["events/b", "events/c"]);
-    expect(relinked(before, look).links).toEqual([glob("events/a", 2), glob("events/b", 0)]);
-    expect(looked(before, look, "w", 1).wake).toMatchObject({ stream: "events/b" });
+    const scan = scanOf({ "events/a": 2, "events/b": 1, "events/c": 0 }, ["events/b", "events/c"]);
+    expect(relinked(before, scan).links).toEqual([glob("events/a", 2), glob("events/b", 0)]);
+    expect(scanned(before, scan, "w", 1).wake).toMatchObject({ stream: "events/b" });
   });
 
   it("is linked where it begins, if it continues after a deleted one or is a fork", () => {
     const ends = new Map([["events/b", { log: LOG, start: 4, fresh: 4, earliest: 0, tail: 6 }]]);
-    const look = { ends, found: ["events/b"], isWhole: false, linksMax: 3 };
-    expect(relinked(subscriptionOf(webhook, { links: [] }), look).links).toEqual([glob("events/b", 4)]);
+    const scan = { ends, found: ["events/b"], isWhole: false, linksMax: 3 };
+    expect(relinked(subscriptionOf(webhook, { links: [] }), scan).links).toEqual([glob("events/b", 4)]);
   });
 });
 
 it("a stream that was restored is linked once it has records that the file had not", () => {
-  const look = (tail: number, found: readonly string[]) => {
+  const scan = (tail: number, found: readonly string[]) => {
     const ends = new Map([["events/b", { log: LOG, start: 0, fresh: 5, earliest: 0, tail }]]);
     return { ends, found, isWhole: false, linksMax: 3 };
   };
   const before = subscriptionOf(webhook, { links: [] });
-  expect(relinked(before, look(5, ["events/b"])).links).toEqual([]);
-  expect(relinked(before, look(6, ["events/b"])).links).toEqual([glob("events/b", 5)]);
+  expect(relinked(before, scan(5, ["events/b"])).links).toEqual([]);
+  expect(relinked(before, scan(6, ["events/b"])).links).toEqual([glob("events/b", 5)]);
   const ofEarlierIncarnation = subscriptionOf(webhook, { links: [{ ...glob("events/b", 2), log: LOG - 1 }] });
-  expect(relinked(ofEarlierIncarnation, look(6, [])).links).toMatchObject([{ acked: 5, log: LOG }]);
+  expect(relinked(ofEarlierIncarnation, scan(6, [])).links).toMatchObject([{ acked: 5, log: LOG }]);
 });
 
 describe("a stream that no longer exists", () => {
   it("has no work, and keeps its link only if it was linked by name", () => {
     const links = [glob("events/a", 2), explicit("x", 1)];
     const before = subscriptionOf(webhook, { links });
-    const look = lookAt({ "events/b": 1 }, ["events/b"]);
-    expect(relinked(before, look).links).toEqual([glob("events/b", 0), explicit("x", 1)]);
-    expect(looked(before, lookAt({}), "w", 1)).toBe(before);
+    const scan = scanOf({ "events/b": 1 }, ["events/b"]);
+    expect(relinked(before, scan).links).toEqual([glob("events/b", 0), explicit("x", 1)]);
+    expect(scanned(before, scanOf({}), "w", 1)).toBe(before);
   });
 });
 
@@ -116,7 +116,7 @@ describe("pending work", () => {
   it("begins at the first record that can still be read", () => {
     const before = subscriptionOf(webhook, { links: [glob("events/a", 2)] });
     const ends = new Map([["events/a", { log: LOG, start: 0, fresh: 0, earliest: 5, tail: 9 }]]);
-    const { links } = looked(before, { ends, found: [], isWhole: true, linksMax: 3 }, "w", 1);
+    const { links } = scanned(before, { ends, found: [], isWhole: true, linksMax: 3 }, "w", 1);
     expect(links).toMatchObject([{ acked: 5, tail: 9 }]);
   });
 });

@@ -51,7 +51,7 @@ const remove = async (name: string) => {
   stage.subscriptions.notify([name]);
 };
 const untilIncomplete = () =>
-  stage.until(async () => expect((await stage.stored("sub")).lacksRoom).toBe(true));
+  stage.until(async () => expect((await stage.stored("sub")).overflows).toBe(true));
 const untilWoken = (stream: string) =>
   stage.until(async () =>
     expect(await stage.records(WAKE)).toMatchObject([{ subscription_id: "sub", stream }]),
@@ -99,7 +99,7 @@ describe("a stream for which there is no room among the links", () => {
     await stage.append("a/new/1");
     await stage.append("b/new/1");
     await stage.pass(60_000);
-    await stage.until(async () => expect((await stage.stored("a/rest")).lacksRoom).toBe(true));
+    await stage.until(async () => expect((await stage.stored("a/rest")).overflows).toBe(true));
     await stage.until(async () => expect((await stage.stored("b/other")).links).toHaveLength(2));
     stage.evict();
     stage.subscriptions.notify(["other"]);
@@ -116,7 +116,7 @@ describe("a stream for which there is no room among the links", () => {
     await untilIncomplete();
     await stage.operate({ kind: "unlink", id: "sub", path: "s/0" });
     await untilWoken("events/a");
-    expect((await stage.stored("sub")).lacksRoom).toBe(false);
+    expect((await stage.stored("sub")).overflows).toBe(false);
   });
 
   it("is linked when a stream that the pattern matched is deleted, even if the object was lost meanwhile", async () => {
@@ -134,7 +134,7 @@ describe("a stream for which there is no room among the links", () => {
     expect(body).toMatchObject({
       streams: expect.arrayContaining([expect.objectContaining({ path: "events/b" })]),
     });
-    expect((await stage.stored("sub")).lacksRoom).toBe(false);
+    expect((await stage.stored("sub")).overflows).toBe(false);
   });
 
   it("is found by the mere notification that another stream was deleted", async () => {
@@ -160,7 +160,7 @@ describe("a stream for which there is no room among the links", () => {
     await stage.until(async () =>
       expect((await stage.stored("sub")).wake).toMatchObject({ stream: "events/b" }),
     );
-    expect((await stage.stored("sub")).lacksRoom).toBe(false);
+    expect((await stage.stored("sub")).overflows).toBe(false);
   });
 });
 
@@ -176,9 +176,9 @@ describe("a subscription that is told what is done", () => {
     await restore("events/b");
     await stage.operate({ kind: "unlink", id: "sub", path: "s/1" });
     await stage.operate({ kind: "claim", id: "sub", worker: "w" });
-    const { links, lacksRoom } = await stage.stored("sub");
+    const { links, overflows } = await stage.stored("sub");
     expect(links.map(({ path }) => path)).not.toContain("events/b");
-    expect(lacksRoom).toBe(false);
+    expect(overflows).toBe(false);
   });
 
   it("gets no restored records just because it lacks room later", async () => {

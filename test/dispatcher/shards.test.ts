@@ -146,7 +146,7 @@ test("a shard without a leader stops no wake for other streams, and its own stre
   expect(pendingIn(await claim())).toEqual([d]);
 });
 
-test("only the first look waits for a shard without a leader, and later ones follow after a pause", async () => {
+test("only the first scan waits for a shard without a leader, and later ones follow after a pause", async () => {
   await withLostShard();
   // The probe is the first query without names. From then on, whoever waits for this shard never ends.
   const ask = nodes.ask.bind(nodes);

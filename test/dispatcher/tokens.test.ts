@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import type { Refusal } from "../../src/protocol/subscriptions/refusal.ts";
 import type { Subscription } from "../../src/protocol/subscriptions/state.ts";
 import { assertToken, mintToken } from "../../src/protocol/subscriptions/tokens.ts";
-import { looked } from "../../src/protocol/subscriptions/wake-transitions.ts";
-import { lookAt, refOf, subscriptionOf, webhook } from "./fixture.ts";
+import { scanned } from "../../src/protocol/subscriptions/wake-transitions.ts";
+import { refOf, scanOf, subscriptionOf, webhook } from "./fixture.ts";
 
-const woken = looked(subscriptionOf(webhook), lookAt({ "events/a": 5 }), "w1", 1);
+const woken = scanned(subscriptionOf(webhook), scanOf({ "events/a": 5 }), "w1", 1);
 const next: Subscription = { ...woken, generation: 2, wake: woken.wake && { ...woken.wake, id: "w2" } };
 
 const codeOf = async (token: string, subscription = woken, asked = refOf(subscription), secret = "secret") =>

@@ -10,10 +10,10 @@ import {
   failed,
   finished,
   isHeldBack,
-  looked,
+  scanned,
 } from "../../src/protocol/subscriptions/wake-transitions.ts";
 import { acked, claimed, released } from "../../src/protocol/subscriptions/worker-transitions.ts";
-import { lookAt, pull, subscriptionOf, tried, webhook } from "./fixture.ts";
+import { pull, scanOf, subscriptionOf, tried, webhook } from "./fixture.ts";
 
 const paths = ["events/a", "events/b", "events/c"];
 
@@ -21,7 +21,7 @@ const actions = fc.array(
   fc.record({
     kind: fc.constantFrom(
       "append",
-      "look",
+      "scan",
       "deliver",
       "fail",
       "finish",
@@ -51,9 +51,9 @@ class Model {
     this.state = subscriptionOf(type === "webhook" ? webhook : pull);
   }
 
-  get look() {
+  get scan() {
     const linked = new Set(this.state.links.map(({ path }) => path));
-    return lookAt(
+    return scanOf(
       this.tails,
       paths.filter((path) => !linked.has(path)),
     );
@@ -65,7 +65,7 @@ class Model {
 
   act({ kind, wake, path, ms }: { kind: string; wake: number; path: string; ms: number }): Subscription {
     const [ref, id] = [this.ref(wake), `w${this.wakes.length}-${this.now}`];
-    const { look } = this;
+    const { scan } = this;
     this.now += kind === "wait" ? ms : 1;
     const { now } = this;
     const state = expired(this.state, now, 0.5);
@@ -76,8 +76,8 @@ class Model {
       case "append":
         this.tails[path] = (this.tails[path] ?? 0) + 1;
         return state;
-      case "look":
-        return looked(state, look, id, now);
+      case "scan":
+        return scanned(state, scan, id, now);
       case "deliver":
         return delivered(state, ref);
       case "fail":
@@ -85,13 +85,13 @@ class Model {
       case "finish":
         return finished(state, ref);
       case "claim":
-        return tried(state, () => claimed(state, "worker", look, id, now)).subscription;
+        return tried(state, () => claimed(state, "worker", scan, id, now)).subscription;
       case "release":
-        return tried(state, () => released(state, ref, look, { wakeId: id, now, random: 0.5 })).subscription;
+        return tried(state, () => released(state, ref, scan, { wakeId: id, now, random: 0.5 })).subscription;
       case "wait":
         return state;
       default:
-        return tried(state, () => acked(state, ref, ack, look, { wakeId: id, now, random: 0.5 }))
+        return tried(state, () => acked(state, ref, ack, scan, { wakeId: id, now, random: 0.5 }))
           .subscription;
     }
   }
@@ -99,7 +99,7 @@ class Model {
 
 /** The properties of each transition. */
 function check(before: Subscription, model: Model, action: { kind: string; wake: number }): void {
-  const { state: after, now, look } = model;
+  const { state: after, now, scan } = model;
   const isNew = after.wake !== null && after.wake.id !== before.wake?.id;
   expect(after.generation).toBe(before.generation + (isNew ? 1 : 0));
   for (const link of before.links) {
@@ -112,8 +112,8 @@ function check(before: Subscription, model: Model, action: { kind: string; wake:
     action.kind,
   );
   if (speaks && action.wake > 0) expect(after).toEqual(expired(before, now, 0.5));
-  const hasWork = after.links.some((link) => isPending(link, look.ends.get(link.path)));
-  if (action.kind === "look" && hasWork) expect(after.wake !== null || isHeldBack(after, now)).toBe(true);
+  const hasWork = after.links.some((link) => isPending(link, scan.ends.get(link.path)));
+  if (action.kind === "scan" && hasWork) expect(after.wake !== null || isHeldBack(after, now)).toBe(true);
   // A wake in flight always has a next step, except a wake event that waits for a worker to claim it.
   const waits = after.wake?.isDelivered === true && after.wake.lease === null;
   expect(dueAt(after, false) !== null).toBe(after.wake !== null && !waits);

@@ -6,19 +6,19 @@ import {
   expired,
   failed,
   finished,
-  looked,
+  scanned,
 } from "../../src/protocol/subscriptions/wake-transitions.ts";
 import { acked, claimed, released } from "../../src/protocol/subscriptions/worker-transitions.ts";
-import { lookAt, pull, refOf, subscriptionOf, TTL, tried, webhook } from "./fixture.ts";
+import { pull, refOf, scanOf, subscriptionOf, TTL, tried, webhook } from "./fixture.ts";
 
 const NOW = 100_000;
-const work = lookAt({ "events/a": 5 });
-const noWork = lookAt({ "events/a": 2 });
+const work = scanOf({ "events/a": 5 });
+const noWork = scanOf({ "events/a": 2 });
 const next = { wakeId: "w8", now: NOW + 500, random: 0.5 };
 const stale = { generation: 0, wakeId: "w-of-old" };
 
 const idle = (configuration: SubscriptionConfiguration) => subscriptionOf(configuration, { generation: 6 });
-const woken = (configuration: SubscriptionConfiguration) => looked(idle(configuration), work, "w7", NOW);
+const woken = (configuration: SubscriptionConfiguration) => scanned(idle(configuration), work, "w7", NOW);
 const taken = (configuration: SubscriptionConfiguration) =>
   delivered(woken(configuration), refOf(woken(configuration)));
 const refused = (configuration: SubscriptionConfiguration) =>
@@ -59,9 +59,9 @@ const mine = (state: Subscription) => (state.wake === null ? stale : refOf(state
 
 /** Everything that can happen to a subscription. */
 const events = {
-  "a look, with work": (s) => looked(s, work, "w8", NOW),
-  "a look, with newer work": (s) => looked(s, lookAt({ "events/a": 6 }), "w8", NOW),
-  "a look, without work": (s) => looked(s, noWork, "w8", NOW),
+  "a scan, with work": (s) => scanned(s, work, "w8", NOW),
+  "a scan, with newer work": (s) => scanned(s, scanOf({ "events/a": 6 }), "w8", NOW),
+  "a scan, without work": (s) => scanned(s, noWork, "w8", NOW),
   "some time": (s) => expired(s, NOW + TTL - 1, 0.5),
   "the lease's time": (s) => expired(s, NOW + TTL, 0.5),
   "a delivery": (s) => delivered(s, mine(s)),
@@ -112,7 +112,7 @@ const withoutWake = {
 };
 const inFlight = {
   ...lateEvents,
-  ...{ "a look, with work": same, "a look, with newer work": same, "a look, without work": same },
+  ...{ "a scan, with work": same, "a scan, with newer work": same, "a scan, without work": same },
 };
 const wrongType = "INVALID_REQUEST =";
 const notForWebhooks = {
@@ -140,23 +140,23 @@ const pullWaits = {
 const table: Record<State, Record<Event, string>> = {
   "webhook, idle": {
     ...withoutWake,
-    "a look, with work": "woken 7 w8 webhook for 10000, acked 2",
-    "a look, with newer work": "woken 7 w8 webhook for 10000, acked 2",
-    "a look, without work": same,
+    "a scan, with work": "woken 7 w8 webhook for 10000, acked 2",
+    "a scan, with newer work": "woken 7 w8 webhook for 10000, acked 2",
+    "a scan, without work": same,
     ...notForWebhooks,
   },
   "webhook, held back": {
     ...withoutWake,
-    "a look, with work": same,
-    "a look, with newer work": same,
-    "a look, without work": same,
+    "a scan, with work": same,
+    "a scan, with newer work": same,
+    "a scan, without work": same,
     ...notForWebhooks,
   },
   "webhook, stopped": {
     ...withoutWake,
-    "a look, with work": same,
-    "a look, with newer work": "woken 11 w8 webhook for 10000, acked 2, attempt 11 in 0",
-    "a look, without work": "idle, acked 2",
+    "a scan, with work": same,
+    "a scan, with newer work": "woken 11 w8 webhook for 10000, acked 2, attempt 11 in 0",
+    "a scan, without work": "idle, acked 2",
     ...notForWebhooks,
   },
   "webhook, woken": {
@@ -185,9 +185,9 @@ const table: Record<State, Record<Event, string>> = {
   },
   "pull, idle": {
     ...withoutWake,
-    "a look, with work": "woken 7 w8, acked 2",
-    "a look, with newer work": "woken 7 w8, acked 2",
-    "a look, without work": same,
+    "a scan, with work": "woken 7 w8, acked 2",
+    "a scan, with newer work": "woken 7 w8, acked 2",
+    "a scan, without work": same,
     "a claim": "delivered 7 w8 worker-2 for 10000, acked 2",
     "a claim, without work": same,
   },
@@ -290,7 +290,7 @@ describe("an ack", () => {
       state,
       refOf(state),
       { acks: ack(5), isDone: true, isAll: false },
-      lookAt({}),
+      scanOf({}),
       next,
     );
     expect(subscription).toMatchObject({ wake: null, links: [{ acked: 2 }] });
@@ -298,7 +298,7 @@ describe("an ack", () => {
 
   it("without offsets is a heartbeat", () => {
     const state = held();
-    const subscription = acked(state, refOf(state), { acks: [], isDone: false, isAll: false }, lookAt({}), {
+    const subscription = acked(state, refOf(state), { acks: [], isDone: false, isAll: false }, scanOf({}), {
       ...next,
       now: NOW + 700,
     });

@@ -93,7 +93,7 @@ describe("a subscription whose turn is taken", () => {
     await untilWoken("a");
   });
 
-  it("is not saved as checked while its look is in progress", async () => {
+  it("is not saved as checked while its scan is in progress", async () => {
     const endTurn = await takeTurn();
     await stage.appendSilently("a/1");
     stage.subscriptions.notify(null);

@@ -373,7 +373,7 @@ describe("the subscriptions of a tenant", () => {
     await stage.until(async () => expect(await stage.records("a/wakes")).toHaveLength(60));
   });
 
-  it("begin with notifications in a new object, which stays in memory until it has looked at all", async () => {
+  it("begin with notifications in a new object, which stays in memory until it has scanned all", async () => {
     const streams = Array.from({ length: 3_000 }, (_, at) => `a/quiet/${at}`);
     await putMany(3, { ...hook(receiver.url, "a/none"), streams });
     await stage.put("a/last", hook(receiver.url, "a/log"), "a/");

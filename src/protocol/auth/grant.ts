@@ -24,9 +24,13 @@ export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: 
 /** The permissions of an administrator. */
 export const everything: Grant = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
 
+export function allows(grant: Grant, action: Action, log: string): boolean {
+  return grant.actions.includes(action) && log.startsWith(grant.prefix);
+}
+
 /** Throws the problem `forbidden` unless the grant allows the action on this log. */
 export function assertAllowed(grant: Grant, action: Action, log: string): void {
-  if (!allows(grant, action, log)) throw new Problem("forbidden", limitOf(grant, action, log));
+  if (!allows(grant, action, log)) throw new Problem("forbidden", whyForbidden(grant, action, log));
 }
 
 /**
@@ -38,13 +42,9 @@ export function assertMayFork(grant: Grant, source: string): void {
 }
 
 /** Which part of a grant does not cover a request. */
-function limitOf(grant: Grant, action: Action, log: string): string {
+function whyForbidden(grant: Grant, action: Action, log: string): string {
   if (!grant.actions.includes(action))
     return `The token does not allow "${action}", only ${grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing"}.`;
   const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
   return log === "" ? `${only} This needs one for all logs.` : only;
-}
-
-export function allows(grant: Grant, action: Action, log: string): boolean {
-  return grant.actions.includes(action) && log.startsWith(grant.prefix);
 }

@@ -18,15 +18,15 @@ export interface StreamEnds {
 /** The bounds of streams, by path. Streams that do not exist are left out. */
 export type EndsByPath = ReadonlyMap<string, StreamEnds>;
 
-/** What a look has missed, because a shard did not answer. */
-export interface Gap {
+/** What a scan has missed, because a shard did not answer. */
+interface Gap {
   /** The streams that were not found, and may be in that shard. They count as unchanged, never as deleted. */
   readonly paths: ReadonlySet<string>;
   readonly problem: Problem;
 }
 
 /** The state of a subscription's streams, at one moment for each shard. */
-export interface Look {
+export interface Scan {
   /** The ends of its links and of `found`. */
   readonly ends: EndsByPath;
   /** The unlinked streams that were looked up and that its pattern matches. */
@@ -47,7 +47,7 @@ export function isMatched({ pattern, wakeStream }: SubscriptionConfiguration, pa
 /** The first links: the named and the matching streams, all at their tails (§6.2). */
 export function firstLinks(
   configuration: SubscriptionConfiguration,
-  { ends, found }: Pick<Look, "ends" | "found">,
+  { ends, found }: Pick<Scan, "ends" | "found">,
 ): readonly Link[] {
   const explicit = new Set(configuration.streams);
   const paths = [...new Set([...explicit, ...found])];
@@ -81,32 +81,32 @@ export function unlinked(subscription: Subscription, path: string): Subscription
 }
 
 /**
- * Links the streams in `look.found` that have records, from their beginning, because these records are new. A deleted stream is
- * unlinked, unless it was linked by name. Streams that do not fit are left out, and `lacksRoom` is set.
+ * Links the streams in `scan.found` that have records, from their beginning, because these records are new. A deleted stream is
+ * unlinked, unless it was linked by name. Streams that do not fit are left out, and `overflows` is set.
  */
-export function relinked(subscription: Subscription, look: Look): Subscription {
-  const { ends, found, isWhole, linksMax } = look;
-  const { lacksRoom } = subscription;
-  const there = kept(subscription, look).map((link) => inPresentIncarnation(link, ends.get(link.path)));
+export function relinked(subscription: Subscription, scan: Scan): Subscription {
+  const { ends, found, isWhole, linksMax } = scan;
+  const { overflows } = subscription;
+  const there = kept(subscription, scan).map((link) => inPresentIncarnation(link, ends.get(link.path)));
   const fresh = found.flatMap((path) => {
     const stream = ends.get(path);
     if (stream === undefined) return [];
-    const link = linkAt(path, false, stream, lacksRoom === "since-creation" ? stream.start : stream.fresh);
+    const link = linkAt(path, false, stream, overflows === "since-creation" ? stream.start : stream.fresh);
     return isPending(link, stream) ? [link] : [];
   });
   const room = Math.max(0, linksMax - there.length);
   const links = fresh.length === 0 ? there : sorted([...there, ...fresh.slice(0, room)]);
   const areAllLinked = isWhole && fresh.length <= room;
-  return { ...subscription, links, lacksRoom: areAllLinked ? false : lacksRoom || fresh.length > room };
+  return { ...subscription, links, overflows: areAllLinked ? false : overflows || fresh.length > room };
 }
 
 /** Whether streams were left out for lack of room, and there is room now. */
-export function hasRoomAgain(subscription: Subscription, look: Look): boolean {
-  return subscription.lacksRoom !== false && kept(subscription, look).length < look.linksMax;
+export function hasFreeLinks(subscription: Subscription, scan: Scan): boolean {
+  return subscription.overflows !== false && kept(subscription, scan).length < scan.linksMax;
 }
 
 /** The links of streams that exist or may exist, or that were linked by name. */
-function kept({ links }: Subscription, { ends, gap }: Look): readonly Link[] {
+function kept({ links }: Subscription, { ends, gap }: Scan): readonly Link[] {
   return links.filter(({ path, isExplicit }) => isExplicit || ends.has(path) || gap?.paths.has(path));
 }
 

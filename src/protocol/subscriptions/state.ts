@@ -34,7 +34,7 @@ export interface Subscription {
    * Some matching streams with records do not fit among the links. These streams cause no wakes. `since-creation`: it was to begin
    * with their first records, so even their restored records are pending.
    */
-  readonly lacksRoom: boolean | "since-creation";
+  readonly overflows: boolean | "since-creation";
   /** Counts wakes (§7.3). */
   readonly generation: number;
   /** Null while it is idle. */

@@ -10,7 +10,7 @@ export function subscriptionOf(
   subscription: Subscription,
   kid: string | null,
 ): z.infer<typeof subscriptionOutput> {
-  const { id, configuration, links, lacksRoom, createdAt, retry, streamRoot } = subscription;
+  const { id, configuration, links, overflows, createdAt, retry, streamRoot } = subscription;
   const { type, pattern, webhookUrl, wakeStream, leaseTtlMs, description } = configuration;
   const signing =
     kid === null
@@ -22,7 +22,7 @@ export function subscriptionOf(
     type,
     pattern,
     streams: links.map(cursorOf),
-    streams_complete: !lacksRoom,
+    streams_complete: !overflows,
     webhook: webhookUrl === null ? null : { url: webhookUrl, ...signing },
     wake_stream: wakeStream,
     lease_ttl_ms: leaseTtlMs,

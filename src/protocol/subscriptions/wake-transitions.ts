@@ -5,8 +5,8 @@ import {
   type EndsByPath,
   hasUnreported,
   isPending,
-  type Look,
   relinked,
+  type Scan,
 } from "./links.ts";
 import type { Link, Retry, Subscription, Wake, WakeRef } from "./state.ts";
 
@@ -37,18 +37,18 @@ export function afterQueue(subscription: Subscription, wakeId: string | null, no
 }
 
 /** Wakes an idle subscription with pending work (§7), unless it has just failed, or has failed too often with the same work. */
-export function looked(subscription: Subscription, look: Look, wakeId: string, now: number): Subscription {
+export function scanned(subscription: Subscription, scan: Scan, wakeId: string, now: number): Subscription {
   if (subscription.wake !== null || isHeldBack(subscription, now)) return subscription;
-  const current = relinked(subscription, look);
-  const stream = firstPending(current.links, look.ends);
-  if (stream !== null && isStopped(subscription.retry) && !hasUnreported(current.links, look.ends))
+  const current = relinked(subscription, scan);
+  const stream = firstPending(current.links, scan.ends);
+  if (stream !== null && isStopped(subscription.retry) && !hasUnreported(current.links, scan.ends))
     return subscription;
-  if (stream !== null) return woken(current, stream, look.ends, wakeId, now);
+  if (stream !== null) return woken(current, stream, scan.ends, wakeId, now);
   // The work that has failed may be in the gap.
-  if (look.gap !== undefined) return subscription;
-  const { lacksRoom } = current;
-  const isSame = subscription.retry === null && lacksRoom === subscription.lacksRoom;
-  return isSame ? subscription : { ...subscription, retry: null, lacksRoom };
+  if (scan.gap !== undefined) return subscription;
+  const { overflows } = current;
+  const isSame = subscription.retry === null && overflows === subscription.overflows;
+  return isSame ? subscription : { ...subscription, retry: null, overflows };
 }
 
 /** Begins the next generation. A webhook's lease starts with it (§7.3). */

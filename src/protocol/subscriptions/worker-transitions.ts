@@ -4,12 +4,12 @@ import {
   asReported,
   type EndsByPath,
   isOfEarlierIncarnation,
-  type Look,
   relinked,
+  type Scan,
 } from "./links.ts";
 import { fenced, Refusal } from "./refusal.ts";
 import type { Ack, Link, Subscription, SubscriptionConfiguration, WakeRef } from "./state.ts";
-import { afterDelivery, firstPending, looked, nextRetry, wakeNamed, woken } from "./wake-transitions.ts";
+import { afterDelivery, firstPending, nextRetry, scanned, wakeNamed, woken } from "./wake-transitions.ts";
 
 /** A worker's report about its wake. */
 export interface Progress {
@@ -36,7 +36,7 @@ export interface Next {
 export function claimed(
   subscription: Subscription,
   worker: string,
-  look: Look,
+  scan: Scan,
   wakeId: string,
   now: number,
 ): Subscription {
@@ -46,12 +46,12 @@ export function claimed(
     const members = { current_holder: wake.lease.holder, generation };
     throw new Refusal("ALREADY_CLAIMED", "Another worker holds the lease.", members);
   }
-  const current = relinked(subscription, look);
-  const stream = firstPending(current.links, look.ends);
+  const current = relinked(subscription, scan);
+  const stream = firstPending(current.links, scan.ends);
   // A worker that finds no work will not come back for this wake, so later work needs a new wake.
   if (stream === null) return wake === null ? subscription : { ...subscription, wake: null, retry: null };
-  const base = { ...current, links: asReported(current.links, look.ends) };
-  const awake = wake === null ? woken(base, stream, look.ends, wakeId, now) : base;
+  const base = { ...current, links: asReported(current.links, scan.ends) };
+  const awake = wake === null ? woken(base, stream, scan.ends, wakeId, now) : base;
   return leased({ ...awake, retry: afterDelivery(awake.retry) }, worker, now);
 }
 
@@ -60,14 +60,14 @@ export function acked(
   subscription: Subscription,
   ref: WakeRef,
   { acks, isDone, isAll }: Progress,
-  look: Look,
+  scan: Scan,
   next: Next,
 ): Subscription {
   assertHeld(subscription, ref);
   const before = isAll ? allAcked(subscription.links) : subscription.links;
-  const links = afterAcks(before, acks, look.ends);
+  const links = afterAcks(before, acks, scan.ends);
   const base = progressed({ ...subscription, links }, subscription.links);
-  return isDone ? ended(base, look, next) : leased(base, base.wake?.lease?.holder ?? null, next.now);
+  return isDone ? ended(base, scan, next) : leased(base, base.wake?.lease?.holder ?? null, next.now);
 }
 
 /** Notes whether a cursor has moved since `before`. */
@@ -79,18 +79,18 @@ function progressed(subscription: Subscription, before: readonly Link[]): Subscr
 }
 
 /** The worker has ended its wake. If there is work, a new wake follows: at once after progress, otherwise after a pause. */
-function ended(subscription: Subscription, look: Look, { wakeId, now, random }: Next): Subscription {
+function ended(subscription: Subscription, scan: Scan, { wakeId, now, random }: Next): Subscription {
   const { wake, retry } = subscription;
-  const next = looked({ ...subscription, wake: null, retry: null }, look, wakeId, now);
+  const next = scanned({ ...subscription, wake: null, retry: null }, scan, wakeId, now);
   if (wake?.hasProgress || next.wake === null) return next;
   return { ...subscription, wake: null, retry: nextRetry(retry, "wake", now, random) };
 }
 
 /** Releases the wake. A new wake follows if there is work (§7.2). */
-export function released(subscription: Subscription, ref: WakeRef, look: Look, next: Next): Subscription {
+export function released(subscription: Subscription, ref: WakeRef, scan: Scan, next: Next): Subscription {
   assertType(subscription, "pull-wake");
   assertHeld(subscription, ref);
-  return ended(subscription, look, next);
+  return ended(subscription, scan, next);
 }
 
 /** Refuses a late request: `ref` must name the wake in flight, and that wake must be leased (§7.3). */

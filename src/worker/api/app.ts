@@ -6,11 +6,11 @@ import type { Api } from "../../routing/context.ts";
 import { hideQueryToken } from "../auth/credential.ts";
 import { settleAccount } from "../http/account.ts";
 import { Admission } from "../http/admission.ts";
-import type { AppEnv } from "../http/app-env.ts";
 import { finishBody } from "../http/body.ts";
 import { crossOrigin, methodsAt, nativeCors } from "../http/cross-origin.ts";
 import { ApiRouter, isStreamPath, LazyApp, routesIn } from "../http/lazy-app.ts";
 import { guardSiteLogin, refuseForeignPages } from "../http/origins.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { logRequests } from "../http/request-log.ts";
 
 const log = "/v1/logs/{log}";

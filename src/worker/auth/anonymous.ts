@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import type { Grant } from "../../protocol/auth/grant.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { authorize } from "./auth.ts";
 import { type Credential, isUpgrade } from "./credential.ts";
 

@@ -10,8 +10,8 @@ import {
 } from "../../protocol/auth/grant.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
-import type { AppEnv } from "../http/app-env.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
 import { CLOCK_TOLERANCE_S, keysUrlOf, unauthorized, verified } from "./signed-token.ts";
 

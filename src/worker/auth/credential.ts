@@ -1,7 +1,7 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { decodeBase64Url } from "hono/utils/encode";
 import { invalidParameter, invalidRequest } from "../../protocol/http/validation.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import type { AppEnv } from "../http/request-context.ts";
 
 /** A token, and whether it was in the URL. */
 export interface Credential {

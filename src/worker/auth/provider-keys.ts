@@ -1,6 +1,6 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
-import { boundedText } from "../../protocol/http/bounded-text.ts";
 import { Problem } from "../../protocol/http/problem.ts";
+import { boundedText } from "../../protocol/http/response-text.ts";
 import { inTime } from "../../protocol/transport/time.ts";
 
 /** Times of a provider's keys, ms. */

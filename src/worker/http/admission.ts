@@ -6,8 +6,8 @@ import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
 import { accounts, WorkingSet, workingSets } from "./account.ts";
-import type { AppEnv } from "./app-env.ts";
 import { heldBytesOf, type Sender } from "./held-bytes.ts";
+import type { AppEnv } from "./request-context.ts";
 
 /** A request that would wait longer than this is refused, ms. */
 const waitMsMax = 5_000;

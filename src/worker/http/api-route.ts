@@ -11,17 +11,25 @@ import { invalidBody, validated } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { Api, RequestContext } from "../../routing/context.ts";
 import { authorize } from "../auth/auth.ts";
-import { type AppEnv, contextOf } from "./app-env.ts";
 import { readBody } from "./body.ts";
-import type { Routes } from "./lazy-app.ts";
+import type { Route, Routes } from "./lazy-app.ts";
 import { queryOf, validatedHeaders } from "./query-and-headers.ts";
+import { type AppEnv, contextOf } from "./request-context.ts";
 
-/** A route of either API. It adds itself to the app, with the method and path that its table gives it: see `routesIn`. */
-export type Route = (
-  routes: Routes,
-  api: Api,
-  endpoint: Pick<Operation, "method" | "path" | "operationId" | "tags">,
-) => void;
+/** One operation of the OpenAPI document. */
+export interface Operation extends Omit<RouteConfig, "request"> {
+  readonly params?: z.ZodObject;
+  readonly query?: z.ZodObject | null;
+  readonly headers?: z.ZodObject;
+  /** A small JSON body. If the schema is optional, the body may be missing. */
+  readonly body?: z.ZodType;
+  /** The action that the token must allow on the log in the path, or the operation's own check. */
+  readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
+  /** The problems of this operation, besides the problems of any request. */
+  readonly problems?: readonly ProblemName[];
+  /** Describes the body in the document, if the handler reads the body itself. */
+  readonly content?: NonNullable<NonNullable<RouteConfig["request"]>["body"]>;
+}
 
 /** A route's description for the OpenAPI document, the checks of its requests, and its handler. */
 interface Definition<Params, Query, Headers, Body>
@@ -130,21 +138,6 @@ export function binary(description?: string) {
 /** The problems of any request to an existing log, and of any write to one. */
 export const noLog = ["log-not-found", "log-gone"] as const;
 export const noWrite = [...noLog, "log-incomplete"] as const;
-
-/** One operation of the OpenAPI document. */
-export interface Operation extends Omit<RouteConfig, "request"> {
-  readonly params?: z.ZodObject;
-  readonly query?: z.ZodObject | null;
-  readonly headers?: z.ZodObject;
-  /** A small JSON body. If the schema is optional, the body may be missing. */
-  readonly body?: z.ZodType;
-  /** The action that the token must allow on the log in the path, or the operation's own check. */
-  readonly allows?: Action | ((c: Context<AppEnv>) => Promise<Grant>);
-  /** The problems of this operation, besides the problems of any request. */
-  readonly problems?: readonly ProblemName[];
-  /** Describes the body in the document, if the handler reads the body itself. */
-  readonly content?: NonNullable<NonNullable<RouteConfig["request"]>["body"]>;
-}
 
 /** Adds an operation to the document. */
 export function describe(routes: Routes, operation: Operation): void {

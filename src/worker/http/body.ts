@@ -1,8 +1,8 @@
 import type { MiddlewareHandler } from "hono";
 import { concat } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
-import { chunkBytesMin } from "../../protocol/http/bounded-text.ts";
 import { Problem } from "../../protocol/http/problem.ts";
+import { chunkBytesMin } from "../../protocol/http/response-text.ts";
 import { within } from "../../protocol/transport/time.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 

@@ -1,8 +1,8 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
 import { cors } from "hono/cors";
 import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
-import type { AppEnv } from "./app-env.ts";
 import { type Origins, originsOf } from "./origins.ts";
+import type { AppEnv } from "./request-context.ts";
 
 /** How long a preflight's answer may be kept, s. */
 const MAX_AGE_S = 86_400;

@@ -1,11 +1,10 @@
-import type { OpenAPIRegistry } from "@asteasolutions/zod-to-openapi";
+import type { OpenAPIRegistry, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import { type Handler, Hono } from "hono";
 import type { Result, Router } from "hono/router";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { TrieRouter } from "hono/router/trie-router";
 import type { Api } from "../../routing/context.ts";
-import type { Route } from "./api-route.ts";
-import type { AppEnv } from "./app-env.ts";
+import type { AppEnv } from "./request-context.ts";
 
 /** Adds something to the document of the API. */
 export type Description = (document: OpenAPIRegistry) => void;
@@ -87,7 +86,7 @@ export class ApiRouter<T> implements Router<T> {
   }
 }
 
-type Method = Parameters<Route>[2]["method"];
+type Method = RouteConfig["method"];
 
 /**
  * Adds routes to an app, which imports their module at the first request. Each route has the name under which the module exports
@@ -124,3 +123,10 @@ const streamPath = /^\/v1\/stream(?:\/|$)/;
 export function isStreamPath(path: string): boolean {
   return streamPath.test(path);
 }
+
+/** A route of either API. It adds itself to the app, with the method and path that its table gives it: see `routesIn`. */
+export type Route = (
+  routes: Routes,
+  api: Api,
+  endpoint: Pick<RouteConfig, "method" | "path" | "operationId" | "tags">,
+) => void;

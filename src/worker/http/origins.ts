@@ -1,7 +1,7 @@
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 import { type Env, isOpen } from "../../protocol/platform/env.ts";
-import type { AppEnv } from "./app-env.ts";
+import type { AppEnv } from "./request-context.ts";
 
 /** Web origins (RFC 6454) whose pages may use the API: all of them, or these. */
 export type Origins = "*" | ReadonlySet<string>;

@@ -1,7 +1,7 @@
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import type { AppEnv } from "./app-env.ts";
+import type { AppEnv } from "./request-context.ts";
 
 /**
  * Writes a line to the Worker's log for some requests; the variable `LOG_REQUESTS` sets their share. Each node that serves such a

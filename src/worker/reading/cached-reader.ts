@@ -10,7 +10,7 @@ import type { Api } from "../../routing/context.ts";
 import { assertWithin } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { overMemoryQuota, workingSets } from "../http/account.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { openWatch } from "./open-socket.ts";
 import {
   type CacheKey,

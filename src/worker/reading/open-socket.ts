@@ -14,7 +14,7 @@ import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { keepAliveMsOf } from "../../routing/hedging.ts";
 import { offeredProtocols } from "../auth/credential.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import type { Watch } from "./page-reader.ts";
 
 /** The sub-protocol to agree on; null if the client names none. Throws the problem `upgrade-required`. */

@@ -13,8 +13,8 @@ import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { type Api, firstShardFor, newest } from "../../routing/context.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
-import { type AppEnv, callOf, executionOf } from "../http/app-env.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
+import { type AppEnv, callOf, executionOf } from "../http/request-context.ts";
 import { type OpenWatch, PageReader } from "./page-reader.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */

@@ -6,7 +6,7 @@ import { type Consistency, found, type RequestContext, renew, waitWithin } from 
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
-import { type AppEnv, callOf } from "../http/app-env.ts";
+import { type AppEnv, callOf } from "../http/request-context.ts";
 
 /** How all pages of one request are read. */
 interface ReadOptions extends Consistency {

@@ -6,7 +6,7 @@ import type { Page } from "../../protocol/transport/requests.ts";
 import { lastsWithin } from "../../routing/context.ts";
 import type { World } from "../../routing/world.ts";
 import { paidBody, paidPages } from "../http/account.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import type { Pages } from "../reading/page-reader.ts";
 import { kindOf } from "./messages.ts";
 import { pageBody } from "./page-content.ts";

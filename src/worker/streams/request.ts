@@ -7,8 +7,9 @@ import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { describe, type Route } from "../http/api-route.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import { describe } from "../http/api-route.ts";
+import type { Route } from "../http/lazy-app.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { preflightHeaderDocs } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 

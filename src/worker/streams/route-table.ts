@@ -3,9 +3,9 @@ import { Problem, problemIn } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { problemCode } from "../../protocol/subscriptions/refusal.ts";
 import type { Api } from "../../routing/context.ts";
-import type { AppEnv } from "../http/app-env.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import { type LazyApp, routesIn } from "../http/lazy-app.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import { headerDocs } from "./header-docs.ts";
 
 const stream = "/v1/stream/{path}";

@@ -24,8 +24,8 @@ import { dispatcherOf } from "../../routing/jurisdiction.ts";
 import { backendOf, Store } from "../../routing/subscription-store.ts";
 import { assertConfigured, authenticate } from "../auth/auth.ts";
 import { credentialInHeader } from "../auth/credential.ts";
-import { type AppEnv, callOf, contextOf } from "../http/app-env.ts";
 import { readBody } from "../http/body.ts";
+import { type AppEnv, callOf, contextOf } from "../http/request-context.ts";
 
 /** How long an operation may take, ms: it reads and writes, and may repeat both. */
 const operationTimeoutMs = 30_000;
@@ -49,8 +49,8 @@ export async function operate(
   operation: Operation,
   tenant = c.get("tenant") ?? "",
 ): Promise<Response> {
-  const { call, shard: cluster } = await contextOf(c, api, TIMEOUT_MS);
-  const dispatcher = dispatcherOf(c.env, cluster);
+  const { call, shard } = await contextOf(c, api, TIMEOUT_MS);
+  const dispatcher = dispatcherOf(c.env, shard);
   const aheadMs = isChange(operation)
     ? await readFromDispatcher("clock", dispatcher.clockAheadMs(api.world.now))
     : null;
@@ -216,9 +216,9 @@ export class KnownKeys {
   }
 
   async #ask(c: Context<AppEnv>, now: number): Promise<CallerKeys> {
-    const { shard: cluster } = await contextOf(c, this.#api, TIMEOUT_MS);
-    const keys = await dispatcherOf(c.env, cluster).read<CallerKeys>("keys", TIMEOUT_MS);
-    this.#known.set(cluster.name, { keys, at: now });
+    const { shard } = await contextOf(c, this.#api, TIMEOUT_MS);
+    const keys = await dispatcherOf(c.env, shard).read<CallerKeys>("keys", TIMEOUT_MS);
+    this.#known.set(shard.name, { keys, at: now });
     return keys;
   }
 }

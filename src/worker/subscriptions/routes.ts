@@ -23,8 +23,9 @@ import { notFound, Refusal } from "../../protocol/subscriptions/refusal.ts";
 import { listedOf, subscriptionOf } from "../../protocol/subscriptions/view.ts";
 import type { Api } from "../../routing/context.ts";
 import { assertConfigured } from "../auth/auth.ts";
-import { json, type Route } from "../http/api-route.ts";
-import type { AppEnv } from "../http/app-env.ts";
+import { json } from "../http/api-route.ts";
+import type { Route } from "../http/lazy-app.ts";
+import type { AppEnv } from "../http/request-context.ts";
 import {
   authorizeSubscription,
   authorizeTargets,

@@ -37,6 +37,6 @@ export const mutants: readonly Mutant[] = [
     name: "done also acknowledges what came meanwhile",
     file: "src/protocol/subscriptions/worker-transitions.ts",
     original: "const before = isAll ? allAcked(subscription.links) : subscription.links;",
-    fault: "const before = isAll ? allAcked(asReported(subscription.links, look.ends)) : subscription.links;",
+    fault: "const before = isAll ? allAcked(asReported(subscription.links, scan.ends)) : subscription.links;",
   },
 ];

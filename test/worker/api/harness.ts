@@ -6,7 +6,7 @@ import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { firstShard } from "../../../src/routing/shard.ts";
-import type { AppEnv } from "../../../src/worker/http/app-env.ts";
+import type { AppEnv } from "../../../src/worker/http/request-context.ts";
 import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
 import { expectDocumented } from "./documented-problems.ts";
 import { FakeNodes } from "./fake-nodes.ts";

@@ -6,7 +6,7 @@ import { createApi } from "../../../src/routing/context.ts";
 import type { World } from "../../../src/routing/world.ts";
 import { ANONYMOUS } from "../../../src/worker/auth/anonymous.ts";
 import { Admission } from "../../../src/worker/http/admission.ts";
-import type { AppEnv } from "../../../src/worker/http/app-env.ts";
+import type { AppEnv } from "../../../src/worker/http/request-context.ts";
 import { Harness, problem, withLog } from "../api/harness.ts";
 
 const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };

@@ -8,7 +8,7 @@ import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { binary, queryWith, route } from "../../http/api-route.ts";
-import { callOf } from "../../http/app-env.ts";
+import { callOf } from "../../http/request-context.ts";
 import { streamOf } from "../../reading/page-response.ts";
 import { BackupSource } from "./backup-source.ts";
 import { reachShard } from "./cluster-status.ts";

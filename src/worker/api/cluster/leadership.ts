@@ -10,9 +10,10 @@ import { askShard, leftMs, newest, type RequestContext } from "../../../routing/
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { membersFound, statusOf } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
-import { json, queryWith, type Route, route } from "../../http/api-route.ts";
-import { contextOf } from "../../http/app-env.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import type { Route } from "../../http/lazy-app.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
+import { contextOf } from "../../http/request-context.ts";
 import { reachShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, ms. */

@@ -17,7 +17,7 @@ import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../ro
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
 import { type Account, accounts, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
-import { type AppEnv, callOf } from "../../http/app-env.ts";
+import { type AppEnv, callOf } from "../../http/request-context.ts";
 import { keepAlive, openSocket, protocolOf } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders, streamOf } from "../../reading/page-response.ts";

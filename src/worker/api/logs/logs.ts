@@ -30,9 +30,10 @@ import {
 import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
-import { json, noLog, noWrite, type Route, route } from "../../http/api-route.ts";
-import type { AppEnv } from "../../http/app-env.ts";
+import { json, noLog, noWrite, route } from "../../http/api-route.ts";
+import type { Route } from "../../http/lazy-app.ts";
 import { cursorOf, listQuery } from "../../http/query-and-headers.ts";
+import type { AppEnv } from "../../http/request-context.ts";
 import { purge } from "../../reading/page-cache.ts";
 import { header } from "../../reading/page-header-docs.ts";
 import { createdOutput, type LogInput, logExample, logInput, logOf, logOutput } from "./schemas.ts";

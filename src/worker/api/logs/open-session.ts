@@ -11,8 +11,8 @@ import type { LogLocation } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
-import type { AppEnv } from "../../http/app-env.ts";
 import { accessTokenQuery } from "../../http/query-and-headers.ts";
+import type { AppEnv } from "../../http/request-context.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
 import { messageDocs } from "./follow.ts";
 

@@ -15,8 +15,8 @@ import {
 import { authorizeReader } from "../../auth/anonymous.ts";
 import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { binary, noLog, route } from "../../http/api-route.ts";
-import type { AppEnv } from "../../http/app-env.ts";
 import { negotiate, prefersEvents } from "../../http/content-negotiation.ts";
+import type { AppEnv } from "../../http/request-context.ts";
 import { CachedReader } from "../../reading/cached-reader.ts";
 import { openWatch } from "../../reading/open-socket.ts";
 import { cacheOf } from "../../reading/page-cache.ts";

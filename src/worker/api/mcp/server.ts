@@ -13,10 +13,10 @@ import { isOpen, prefixOf } from "../../../protocol/platform/env.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import { paidBody, workingSets } from "../../http/account.ts";
-import { type AppEnv, executionOf } from "../../http/app-env.ts";
 import { readBody } from "../../http/body.ts";
 import { includesOrigin, originsOf } from "../../http/origins.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
+import { type AppEnv, executionOf } from "../../http/request-context.ts";
 import { version } from "../service/about.ts";
 import { type Ask, runTool, toolsFor } from "./tools.ts";
 

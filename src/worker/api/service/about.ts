@@ -10,8 +10,8 @@ import { prefixOf } from "../../../protocol/platform/env.ts";
 import type { Api } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";
-import type { AppEnv } from "../../http/app-env.ts";
 import type { Description, LazyApp } from "../../http/lazy-app.ts";
+import type { AppEnv } from "../../http/request-context.ts";
 import { statusOfCluster } from "../cluster/cluster-status.ts";
 
 /** The version of package.json. A test compares them. */

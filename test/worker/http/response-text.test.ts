@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { boundedText } from "../../../src/protocol/http/bounded-text.ts";
+import { boundedText } from "../../../src/protocol/http/response-text.ts";
 
 test("an answer may come in small chunks, but not in thousands of them", async () => {
   const bytewise = (count: number) =>
