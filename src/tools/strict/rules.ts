@@ -54,7 +54,7 @@ export const freeDay: Billed = {
   activeS: 13_000 / objectGb,
 };
 
-interface Plan {
+export interface Plan {
   readonly budget: Partial<Billed>;
   /** Subrequests of one invocation to the internet. */
   readonly fetches: number;
