@@ -50,7 +50,7 @@ export interface AskOptions {
   readonly slow?: SlowCall | undefined;
 }
 
-/** The nodes of all shards, for the router. Every method throws `TransportError`. */
+/** The nodes of all shards, for the router. `isolate.ts` has the real ones. Every method throws `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
   /** The node's status. Null: it belongs to no shard. */

@@ -67,7 +67,7 @@ export function decideFirstAppend(command: AppendCommand, now: number, scope: Sc
   );
 }
 
-/** The first of the append's conditions that does not hold. */
+/** The first of the append's conditions that does not hold. `command` may be several appends: see `coalesce`. */
 function unmetCondition(
   command: AppendCommand,
   { incarnation: { state }, tail: { seq: tail } }: Subject,

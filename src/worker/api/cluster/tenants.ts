@@ -210,7 +210,7 @@ function tenantOf(usage: Usage, { measures, owners }: Activity): TenantOutput {
   return { ...withSubscriptions(usage, owners), activity: own.length === 0 ? null : activity };
 }
 
-/** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: see `ownersIn`. */
+/** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: how many each tenant has. */
 export function withSubscriptions(usage: Usage, owners: Activity["owners"]): Omit<TenantOutput, "activity"> {
   const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(usage.prefix));
   return { ...usage, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
