@@ -178,7 +178,7 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
   const { incarnation, tail } = subject;
   if (end !== tail.seq) return refuse(elsewhere(end, subject));
   const { restored, earliest: first } = incarnation.state;
-  const { earliest, ...rest } = state;
+  const { earliest, contentType: _fixedAtBegin, ...rest } = state;
   if (earliest > tail.seq) return refuse({ reason: "beyond-tail", tail: tail.seq });
   const denseFrom = restored?.denseFrom ?? first;
   if (earliest < denseFrom) return refuse({ reason: "trimmed", earliest: denseFrom, tail: tail.seq });

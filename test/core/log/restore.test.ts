@@ -104,6 +104,11 @@ describe("a log that is restored", () => {
     for (const again of whole) expect(decideAfter(gone, again)).toEqual(done(7, true));
   });
 
+  it("keeps the media type that it began with, which its readers may have seen", () => {
+    const last = finish(5, { state: { ...finish(5).state, contentType: "application/json" } });
+    expect(decideAfter(begun, step(last))).toMatchObject({ entry: { state: { contentType: null } } });
+  });
+
   it("begins again if it was deleted before it was whole", () => {
     const given = [...begun, { kind: "delete", name: "a" } as const];
     expect(decideAfter(given, step(batch(7, 25)))).toEqual(refused({ reason: "log-not-found" }));
