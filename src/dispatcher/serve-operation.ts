@@ -256,7 +256,7 @@ export class Operations {
   }
 
   /**
-   * Scans the linked streams, and at changed streams that are not linked yet. Notifications are kept until the subscription is
+   * Scans the linked streams, and changed streams that are not linked yet. Notifications are kept until the subscription is
    * idle again.
    */
   #scanAll(subscription: Subscription, tenant: string): Promise<Scan> {

@@ -138,7 +138,7 @@ export class StreamLookup {
   }
 
   /**
-   * Scans the linked streams and at the unlinked streams in `notified`. It scans every match of the pattern if `notified` is "all",
+   * Scans the linked streams and the unlinked streams in `notified`. It scans every match of the pattern if `notified` is "all",
    * or if streams were left out for lack of room and there is room again. A scan with a gap is repeated later.
    */
   async scan(subscription: Subscription, notified: ChangedLogs, tenant = subscription.prefix): Promise<Scan> {

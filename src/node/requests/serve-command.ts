@@ -81,8 +81,8 @@ function serveAs(
   beganAt?: number,
 ): Answer | null {
   const { lastIndex } = deps.raft.state;
-  const home = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
-  const decision = decide(command, deps.logs, deps.host.now(), beganAt, home);
+  const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
+  const decision = decide(command, deps.logs, deps.host.now(), beganAt, scope);
   if (decision.kind === "propose") return propose(deps, command.name, decision, recipients);
   const lack =
     decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);

@@ -32,7 +32,7 @@ export const serverMessage = z
     message("SessionFollowing", "A live reader has begun.", {
       kind: z.literal("following"),
       reader: readerId,
-      next: natural.describe("The first record that the reader sends."),
+      next: natural.describe("The first record that the reader gets."),
       log_tail: natural.describe(
         "The log's next sequence number. The reader has caught up when it gets there.",
       ),
