@@ -22,7 +22,7 @@ import {
 const cluster = useCluster({ vars: { ...vars, HEARTBEAT_MS: "2000", ELECTION_TIMEOUT_MS: "8000" } });
 const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
 
-/** The most that one request may be billed, with room for background tasks. docs/guides/fan-out.md states the figures of an anonymous one. */
+/** The most that one request may be billed, with room for background tasks. docs/guides/browsers.md states the figures of an anonymous one. */
 const bounds = {
   anonymous: { workerRequests: 9, requests: 60, rowsWritten: 40, rowsRead: 1_000 },
   tenant: { workerRequests: 31, requests: 80, rowsWritten: 80, rowsRead: 2_000 },

@@ -18,7 +18,7 @@ const loader = join(import.meta.dirname, "../examples/from-source.ts");
 const json = { contentType: "application/json" };
 
 beforeAll(async () => {
-  writeFileSync(program, filesOf("from-electric-cloud.md").get("copy.ts") ?? "");
+  writeFileSync(program, filesOf("migrating.md").get("copy.ts") ?? "");
   await old.start();
 });
 afterAll(() => old.stop());

@@ -1,20 +1,16 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BuildOptions, build } from "esbuild";
-import { blocksOf } from "../../docs/page.ts";
+import { filesOf } from "../../docs/page.ts";
 
 const here = import.meta.dirname;
 const root = join(here, "../../..");
 
-/** Makes `server.mjs` and `page.js` in `directory` from the files of the three guides. Only their models are replaced. */
+/** Makes `server.mjs` and `page.js` in `directory` from the files of the guide. Only its model is replaced. */
 export async function buildGuides(directory: string, clusterUrl: string): Promise<void> {
-  for (const guide of ["token-streams", "assistant-ui", "resumable-stream"]) {
-    const folder = join(directory, guide);
-    mkdirSync(folder);
-    for (const { file, text } of blocksOf(readFileSync(join(root, `docs/guides/${guide}.md`), "utf8")))
-      if (file !== null) writeFileSync(join(folder, file), text.replace("http://127.0.0.1:8787", clusterUrl));
-    writeFileSync(join(folder, "model.ts"), `export * from "${here}/model.ts";`);
-  }
+  for (const [file, text] of filesOf("token-streams.md"))
+    writeFileSync(join(directory, file), text.replace("http://127.0.0.1:8787", clusterUrl));
+  writeFileSync(join(directory, "model.ts"), `export * from "${here}/model.ts";`);
   const bundle = (name: string, contents: string, options: BuildOptions) =>
     build({
       ...{ stdin: { contents, resolveDir: directory }, outfile: join(directory, name) },
@@ -26,14 +22,14 @@ export async function buildGuides(directory: string, clusterUrl: string): Promis
       nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
     });
   const server = `
-    import { chats } from "./token-streams/chats.ts";
-    import * as chat from "./token-streams/route.ts";
-    import * as stream from "./resumable-stream/route.ts";
+    import { chats } from "./chats.ts";
+    import * as chat from "./route.ts";
+    import * as stream from "./stream-route.ts";
     import { serve } from "${here}/server.ts";
     serve({ "/api/chat": chat, "/api/stream": stream }, (id) => chats.messages("guest", id));`;
   const page = `
-    import { Chat } from "./token-streams/chat.tsx";
-    import { useResumableRuntime } from "./assistant-ui/runtime.ts";
+    import { Chat } from "./chat.tsx";
+    import { useResumableRuntime } from "./runtime.ts";
     import { mount } from "${here}/page.ts";
     mount(Chat, useResumableRuntime);`;
   // Some of the packages call `require`.
