@@ -12,6 +12,8 @@ import { latencyRow, type Row } from "./row.ts";
 const THINK_MS = 700;
 /** The same before the fault. It is well below the time after which a shard falls asleep. */
 const WARM_MS = 300;
+/** The same for `/healthz`. It is short, so that no stall of that thread goes unseen. */
+const WATCH_MS = 40;
 /** How long the steady append is in flight when the fault strikes, ms. */
 const LEAD_MS = 20;
 /** A fault lasts until each probe has this many answers, but at most `FAULT_MS`. */
@@ -71,7 +73,8 @@ export class Probe {
         return;
       }
       this.tookMs.push(performance.now() - beganAt);
-      if (this.kind !== STEADY) await pause(THINK_MS * (0.5 + Math.random()), signal).catch(() => undefined);
+      const thinkMs = this.part === "this machine" ? WATCH_MS : THINK_MS;
+      if (this.kind !== STEADY) await pause(thinkMs * (0.5 + Math.random()), signal).catch(() => undefined);
     } while (!signal.aborted && this.part !== "new isolate");
   }
 }

@@ -122,6 +122,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
 /** Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API without a token. */
 function sandbox(c: Context): void {
   const { status, headers } = c.res;
+  // `c.header` would copy the answer, and turn its body into a stream.
   if (status !== 101 && !headers.has("Content-Security-Policy"))
-    c.header("Content-Security-Policy", "sandbox");
+    headers.set("Content-Security-Policy", "sandbox");
 }

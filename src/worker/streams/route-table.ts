@@ -43,9 +43,10 @@ const controlRoutes = routesIn(() => import("../subscriptions/routes.ts"), "subs
 /** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
+  // `c.header` copies the answer. One copy is enough.
   c.header("X-Content-Type-Options", "nosniff");
-  c.header("Content-Security-Policy", "sandbox");
-  c.header("Cross-Origin-Resource-Policy", "cross-origin");
+  c.res.headers.set("Content-Security-Policy", "sandbox");
+  c.res.headers.set("Cross-Origin-Resource-Policy", "cross-origin");
 };
 
 /**
