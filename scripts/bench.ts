@@ -1,4 +1,4 @@
-import { choiceOf, contenderNames, withYardsticks, workloadNames } from "./bench/choice.ts";
+import { choiceOf, contenderNames, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
 import { printMemory } from "./bench/commands/memory.ts";
@@ -19,9 +19,8 @@ changes each of the two, but hardly their ratio.
   --seconds N         Length of one measurement (default 2)
   --quick             One round, with measurements of one second
   --disk              Storage on disk instead of ${TMPFS}
-  --json FILE         Also writes the results into a file, in place of earlier ones of the same workloads
-  --keep              The same, into the file of the repository that --check compares with, and into the charts of README.md
-  --check             Compares only the processor times with those that the repository keeps; exits with 1 if one is higher
+  --json FILE         Also writes the results into a file
+  --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies and pauses between distant regions instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
@@ -54,7 +53,6 @@ await runProgram(USAGE, async () => {
       quick: { type: "boolean", default: false },
       disk: { type: "boolean", default: false },
       json: { type: "string" },
-      keep: { type: "boolean", default: false },
       check: { type: "boolean", default: false },
       regions: { type: "boolean", default: false },
       kinds: { type: "string", default: "" },
@@ -75,6 +73,6 @@ await runProgram(USAGE, async () => {
   const choice = choiceOf(values.only);
   warnIfBusy();
   const options = { directory: storageDirectory(values.disk), rounds, seconds };
-  if (values.check) return printCheck({ ...options, ...withYardsticks(choice.workloads) });
-  await printComparison({ ...options, ...choice }, { json: values.json, keep: values.keep });
+  if (values.check) return printCheck(options, choice.workloads);
+  await printComparison({ ...options, ...choice }, values.json);
 });

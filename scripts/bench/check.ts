@@ -1,6 +1,6 @@
 import type { Measured } from "./compare.ts";
-import type { Figures } from "./figures.ts";
 import { ratiosOf } from "./ratios.ts";
+import type { Result } from "./results.ts";
 import { median, quantile } from "./statistics.ts";
 import type { WorkloadName } from "./workloads.ts";
 
@@ -21,11 +21,11 @@ export interface Verdict {
  * Compares Timberline's processor times with those that the repository keeps. Both are ratios to a yardstick of the same
  * rounds, so neither the speed of the machine nor its load counts.
  */
-export function check(measured: readonly Measured[], figures: Figures): readonly Verdict[] {
+export function check(measured: readonly Measured[], figures: readonly Result[]): readonly Verdict[] {
   const own = measured.filter(({ contender }) => contender === "timberline");
   return own.flatMap((each) => {
     const { workload } = each;
-    const kept = figures.results.find((old) => old.workload === workload && old.contender === "timberline");
+    const kept = figures.find((old) => old.workload === workload && old.contender === "timberline");
     const ratios = ratiosOf(each, measured)?.map(({ processorUs }) => processorUs);
     if (kept?.ratios == null || ratios === undefined) return [];
     const { processorUs } = kept.ratios;

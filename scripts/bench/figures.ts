@@ -1,23 +1,13 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import type { Result } from "./results.ts";
+import { readFileSync, writeFileSync } from "node:fs";
+import type { Figures } from "../figures/parts.ts";
 
-/** Results of one machine, which runs of parts can add to. */
-export interface Figures {
-  readonly machine: string;
-  readonly results: readonly Result[];
-}
+const file = new URL("./figures.json", import.meta.url);
 
-/** The figures that the repository keeps. */
-export const keptFile = new URL("./figures.json", import.meta.url);
+/** The figures that the repository keeps. `npm run figures` renews them. */
+export const keptFigures = (): Figures => JSON.parse(readFileSync(file, "utf8")) as Figures;
 
-export const readFigures = (file: URL | string): Figures => JSON.parse(readFileSync(file, "utf8")) as Figures;
-
-/** Writes the results in place of earlier ones of the same contenders and workloads. */
-export function addFigures(file: URL | string, machine: string, results: readonly Result[]): Figures {
-  const isReplaced = (old: Result): boolean =>
-    results.some(({ workload, contender }) => workload === old.workload && contender === old.contender);
-  const kept = existsSync(file) ? readFigures(file).results.filter((old) => !isReplaced(old)) : [];
-  const figures = { machine, results: [...kept, ...results] };
-  writeFileSync(file, `${JSON.stringify(figures, null, 2)}\n`);
-  return figures;
+export function keepFigures(figures: Figures): void {
+  const rounded = (_: string, value: unknown) =>
+    typeof value === "number" ? Number(value.toFixed(3)) : value;
+  writeFileSync(file, `${JSON.stringify(figures, rounded, 2)}\n`);
 }

@@ -9,7 +9,7 @@ const SAMPLE_RECORDS = 100_000;
 const BATCH_RECORDS = 1_000;
 const CONNECTIONS = 4;
 /** The number of records after which the heap has grown to its working size. */
-const SETTLED_RECORDS = 200_000;
+export const SETTLED_RECORDS = 200_000;
 
 export interface MemorySample {
   readonly records: number;

@@ -1,0 +1,134 @@
+import { SETTLED_RECORDS } from "../bench/memory.ts";
+import type { Result } from "../bench/results.ts";
+import { yardstickOf } from "../bench/workloads.ts";
+import { table } from "../reference/table.ts";
+import { CHART_TITLE } from "./chart.ts";
+import { measuredText, type WithConditions } from "./conditions.ts";
+import type { Figures } from "./parts.ts";
+import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
+import { type Comparison, goals, rateTitles, resultIn } from "./workloads.ts";
+
+/** The paragraphs between `<!-- figures: NAME -->` and `<!-- /figures -->`. A mark without a name gets `readme`. */
+export const blocks: Readonly<Record<string, (figures: Figures) => readonly string[]>> = {
+  readme,
+  summary: (figures) => [
+    picture("../images"),
+    headlines(figures)
+      .map((line) => `- ${line}`)
+      .join("\n"),
+  ],
+  latency,
+  pauses,
+  throughput,
+  processor,
+  memory,
+};
+
+const DISTANT = "with simulated distances and storage in memory";
+
+function readme(figures: Figures): readonly string[] {
+  const how = `not at Cloudflare: times ${DISTANT}, rates without distances and ${figures.throughput.storage}`;
+  const conditions = measuredText(how, figures.three, figures.throughput);
+  return [
+    picture("./docs/images"),
+    headlines(figures).join("\n"),
+    `<sub>${conditions} At Cloudflare, plan with at most 1,000 requests a second for each shard. [Performance](docs/explanation/performance.md) has the details.</sub>`,
+  ];
+}
+
+const picture = (folder: string): string => `<picture>
+  <source media="(prefers-color-scheme: dark)" srcset="${folder}/figures-dark.svg">
+  <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
+</picture>`;
+
+function headlines({ three, throughput }: Figures): readonly string[] {
+  const { append = [] } = three.rows;
+  const range = (key: "measured" | "limit"): string => {
+    const times = append.flatMap((row) => row[key] ?? []);
+    return `${Math.min(...times).toFixed(0)} to ${msText(Math.max(...times))}`;
+  };
+  const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
+  const rates = (by: "timberline" | "naive") =>
+    (["append-1", "append-64"] as const).map((workload) => rate(resultIn(throughput, workload, by)));
+  const [one, many] = rates("timberline");
+  return [
+    `With nodes in North America and Europe, an append took **${range("measured")}** at best, of which the network alone needs ${range("limit")}.`,
+    `When a region was lost, the longest wait was **${wait("new")}** for a new request, and ${wait("open")} on an open connection.`,
+    `One local shard took ${one} appends a second from one writer, and ${many} from 64 (one plain Durable Object: ${rates("naive").join(" and ")}).`,
+  ];
+}
+
+function latency({ three, five }: Figures): readonly string[] {
+  const line = (title: string, { rows }: Regions, name: string, key: "measured" | "limit" = "measured") => [
+    title,
+    ...(rows[name] ?? []).map((row) => msText(row[key])),
+  ];
+  const rows = [
+    line("**three nodes:** the network alone", three, "append", "limit"),
+    line("an append", three, "append"),
+    line("the first append to a new log", three, "first-append"),
+    line("a linearizable read, on the paid plan", three, "read"),
+    line("the slowest of 100 appends that a session sends without waiting", three, "session"),
+    line("**five nodes:** the network alone", five, "append", "limit"),
+    line("an append", five, "append"),
+    line("a linearizable read, on the paid plan", five, "read"),
+  ];
+  return [
+    table(["with the leader in wnam, from", "wnam", "enam", "weur"], rows),
+    `Each time is the shortest of five tries, less the time of a local read (about ${msText(three.localMs)}).\n${measuredText(DISTANT, three, five)}`,
+  ];
+}
+
+function pauses({ three, five, sixteen }: Figures): readonly string[] {
+  const cell = (cluster: Regions, name: string): string =>
+    name in cluster.rows
+      ? `${waitText(longestWait(cluster, [name], "new"))} (${waitText(longestWait(cluster, [name], "open"))})`
+      : "–";
+  const rows = Object.entries(faultTitles).map(([name, title]) => [
+    title,
+    ...[three, five, sixteen].map((cluster) => cell(cluster, name)),
+  ]);
+  return [
+    table(["what happens", "three nodes", "five nodes", "sixteen shards"], rows),
+    measuredText(`in single runs, ${DISTANT}`, three, five, sixteen),
+  ];
+}
+
+function throughput({ throughput: part }: Figures): readonly string[] {
+  const rows = Array.from(rateTitles, ([workload, title]) => {
+    const [own, plain] = [resultIn(part, workload), resultIn(part, workload, "naive")];
+    const share = own && plain && (100 * own.medians.recordsPerSecond) / plain.medians.recordsPerSecond;
+    return [title, rate(own), rate(plain), share === undefined ? "–" : `${share.toFixed(0)} %`];
+  });
+  const head = ["records a second", "Timberline, three copies", "one plain Durable Object", "ratio"];
+  return [table(head, rows), comparedText(part)];
+}
+
+function processor({ processor: part }: Figures): readonly string[] {
+  const rows = Array.from(goals, ([workload, goal]) => [
+    `\`${workload}\``,
+    yardstickOf(workload)?.contender ?? "–",
+    `${goal} ×`,
+    `${resultIn(part, workload)?.ratios?.processorUs.toFixed(1) ?? "–"} ×`,
+  ]);
+  return [table(["workload", "yardstick", "goal", "measured"], rows), comparedText(part)];
+}
+
+function memory({ memory: part }: Figures): readonly string[] {
+  const sizes = part.samples
+    .filter((sample) => sample.records === SETTLED_RECORDS || sample === part.samples.at(-1))
+    .map(({ records, residentMiB }) => `${residentMiB} MiB with ${records.toLocaleString("en")} records`);
+  return [`The whole local runtime used ${sizes.join(", and ")}.\n${measuredText("with three nodes", part)}`];
+}
+
+function comparedText(part: WithConditions<Comparison>): string {
+  const rounds = part.rounds === 1 ? "in one round" : `as medians of ${part.rounds} rounds`;
+  return measuredText(
+    `${rounds} of ${part.seconds} s, without distances and with storage ${part.storage}`,
+    part,
+  );
+}
+
+/** Runs differ too much for a third digit. */
+const rate = (result: Result | undefined): string =>
+  result?.medians.recordsPerSecond.toLocaleString("en", { maximumSignificantDigits: 2 }) ?? "–";

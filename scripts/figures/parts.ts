@@ -1,0 +1,36 @@
+import { type Choice, withYardsticks } from "../bench/choice.ts";
+import { compare } from "../bench/compare.ts";
+import { storageDirectory } from "../bench/machine.ts";
+import { measureMemory } from "../bench/memory.ts";
+import { setups } from "../bench/regions/cluster.ts";
+import { resultsOf } from "../bench/results.ts";
+import type { WithConditions } from "./conditions.ts";
+import { measureRegions } from "./regions.ts";
+import { type Comparison, goals, rateTitles } from "./workloads.ts";
+
+/** What `npm run figures` measures. Each part gives an object that is saved as JSON, and `blocks.ts` makes text of it. */
+export const parts = {
+  three: () => measureRegions(setups.three),
+  five: () => measureRegions(setups.five),
+  sixteen: () => measureRegions(setups.sixteen),
+  throughput: (rounds: number) =>
+    compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
+  processor: (rounds: number) => compared(withYardsticks([...goals.keys()]), "in memory", rounds),
+  memory: async () => ({ samples: await measureMemory() }),
+};
+
+export type PartName = keyof typeof parts;
+
+export type Figures = {
+  readonly [Name in PartName]: WithConditions<Awaited<ReturnType<(typeof parts)[Name]>>>;
+};
+
+async function compared(choice: Choice, storage: Comparison["storage"], rounds: number): Promise<Comparison> {
+  const length = { rounds, seconds: 1 };
+  const measured = await compare({
+    ...choice,
+    ...length,
+    directory: storageDirectory(storage === "on disk"),
+  });
+  return { storage, ...length, results: resultsOf(measured) };
+}
