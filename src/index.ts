@@ -4,6 +4,7 @@
  */
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./routing/regions.ts";
+export { type HandlerBatch, type HandlerOptions, type HandlerRecord, handle } from "./worker/handle.ts";
 export { client } from "./worker/own-client.ts";
 export type { FollowedLog } from "./worker/service.ts";
 export { type TimberlineOptions, timberline } from "./worker/timberline.ts";

@@ -1,6 +1,6 @@
 import { isProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Answer, document, type Operation, type Parameter } from "./document.ts";
-import { boundsOf, exampleOf, referredBy, schemaSections, typeOf } from "./schemas.ts";
+import { boundsOf, choicesOf, exampleOf, schemaSections, typeOf } from "./schemas.ts";
 import { table, withLinks } from "./table.ts";
 
 /** Where an operation is, and what it is. */
@@ -41,7 +41,7 @@ export function operations(...tags: readonly string[]): string {
   const schemas = routes.flatMap(([, , { requestBody, responses }]) =>
     [requestBody, ...Object.entries(responses).flatMap(([status, answer]) => (status < "4" ? answer : []))]
       .flatMap((body) => Object.values(body?.content ?? {}))
-      .flatMap(({ schema }) => referredBy(schema) ?? []),
+      .flatMap(({ schema }) => choicesOf(schema)),
   );
   const objects = schemas.length === 0 ? [] : ["## Objects", schemaSections(schemas)];
   return [...routes.map(section), ...objects].join("\n\n");
@@ -86,7 +86,7 @@ function answerRow([status, answer]: readonly [string, Answer]): readonly (reado
 
 function contentOf({ content = {} }: Pick<Answer, "content">): string {
   const bodies = Object.entries(content).map(([type, { schema }]) => {
-    const what = referredBy(schema) === undefined ? schema.description : typeOf(schema);
+    const what = choicesOf(schema).length === 0 ? schema.description : typeOf(schema);
     const parts = [...(type === json ? [] : [`\`${type}\``]), ...(what === undefined ? [] : [linked(what)])];
     return parts.join(": ").replace(/\.$/, "");
   });

@@ -4,12 +4,16 @@ import { table, withLinks } from "./table.ts";
 const prefix = "#/components/schemas/";
 
 /** The name of the schema that this one refers to. */
-export function referredBy({ $ref, allOf }: Schema): string | undefined {
+function referredBy({ $ref, allOf }: Schema): string | undefined {
   return ($ref ?? allOf?.find((part) => part.$ref)?.$ref)?.slice(prefix.length);
 }
 
+/** The names of the schemas that this one refers to, or is a choice of. */
+export const choicesOf = (schema: Schema): readonly string[] =>
+  (schema.anyOf ?? [schema]).flatMap((one) => referredBy(one) ?? []);
+
 export function exampleOf(schema: Schema): unknown {
-  const name = referredBy(schema);
+  const [name] = choicesOf(schema);
   return schema.example ?? (name && document.components.schemas[name]?.example);
 }
 

@@ -23,6 +23,11 @@ export interface ConsumeOptions {
    * @default a record is done when the next one is asked for
    */
   readonly commit?: "manual";
+  /**
+   * With `false`, the loop ends once it has caught up: after the records that the log had when this worker took the lease.
+   * @default true: it waits for new records
+   */
+  readonly follow?: boolean;
   /** Ends the work: the position is stored, and the loop throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }

@@ -34,6 +34,14 @@ export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
+export type {
+  DeadLetter,
+  Handler,
+  HandlerError,
+  HandlerLog,
+  HandlerState,
+  ReplayOptions,
+} from "./handler.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";

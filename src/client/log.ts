@@ -248,7 +248,12 @@ export class Log<In = unknown, Out = In> {
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
-    return new Consumption(this.consumer(name), (range) => this.tail(range), options);
+    const { follow = true } = options;
+    return new Consumption(
+      this.consumer(name),
+      (range) => (follow ? this.tail(range) : this.read(range)),
+      options,
+    );
   }
 
   /**

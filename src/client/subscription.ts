@@ -165,7 +165,7 @@ export class Subscription {
 /** The path of all subscriptions. */
 export const subscriptionsPath = "stream/__ds/subscriptions";
 
-const subscriptionPath = (id: string): string => `${subscriptionsPath}/${encodeURIComponent(id)}`;
+export const subscriptionPath = (id: string): string => `${subscriptionsPath}/${encodeURIComponent(id)}`;
 
 /** A subscription of a list, in the client's names. */
 export function listedOf(report: Omit<SubscriptionReport, "streams">): SubscriptionListed {

@@ -3,6 +3,7 @@ import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import { fromBase64Url } from "./codec.ts";
 import { Connection, type Query } from "./connection.ts";
+import { Handler, type HandlerState } from "./handler.ts";
 import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
@@ -108,6 +109,28 @@ export class Timberline {
    */
   subscription(id: string): Subscription {
     return new Subscription(id, this.#connection);
+  }
+
+  /**
+   * The handlers that the Worker declares. It needs a token for all logs.
+   * @param options `log`: only the handlers of this log, with their lag, status and last error in this log alone
+   * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
+   */
+  async handlers({
+    log,
+    signal,
+  }: Signalled & { readonly log?: string } = {}): Promise<readonly HandlerState[]> {
+    type List = { readonly handlers: readonly HandlerState[] };
+    const call = { query: { type: "handler", log }, signal };
+    return (await this.#connection.ask<List>("GET", subscriptionsPath, call)).handlers;
+  }
+
+  /**
+   * A handler, by its name. No request is sent.
+   * @example const invoicing = client.handler("invoicing");
+   */
+  handler(name: string): Handler {
+    return new Handler(name, this.#connection);
   }
 
   /**

@@ -2,6 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import { isInUse } from "../protocol/http/cluster-name.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import type { Env } from "../protocol/platform/env.ts";
+import { declarations } from "../protocol/subscriptions/declarations.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
 import { tenantQuotaOf } from "../protocol/transport/rate-limiter.ts";
 import { ownCalls } from "../routing/isolate.ts";
@@ -89,7 +90,12 @@ export class TimberlineDispatcher extends DurableObject<Env> {
     const save = (name: StorageKey, text: string): void => kv.put(name, text);
     const saved = (name: StorageKey): string | null => kv.get<string>(name) ?? null;
     const host = { now, random, arm, save, saved };
-    this.#subscriptions = new Subscriptions(backendOf(api, begin), host, tenantQuotaOf(this.env));
+    this.#subscriptions = new Subscriptions(
+      backendOf(api, begin),
+      host,
+      tenantQuotaOf(this.env),
+      declarations,
+    );
     return this.#subscriptions;
   }
 

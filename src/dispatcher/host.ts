@@ -14,6 +14,15 @@ export interface DispatcherHost {
 
 /**
  * What the object stores itself, in addition to its alarm: the delays, owners and checked versions of the subscriptions as JSON,
- * their keys, and when a subscription was last changed.
+ * their keys, and when a subscription was last changed. For handlers: which code ran last, when a leader had other code, and a hint for each.
  */
-export type StorageKey = "delays" | "owners" | "checked" | "keys" | "secret" | "changedAt";
+export type StorageKey =
+  | "delays"
+  | "owners"
+  | "checked"
+  | "keys"
+  | "secret"
+  | "changedAt"
+  | "fingerprint"
+  | "mixedAt"
+  | `handler ${string}`;

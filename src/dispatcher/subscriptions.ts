@@ -1,10 +1,13 @@
 import { Problem, problemResponse } from "../protocol/http/problem.ts";
+import type { Declaration } from "../protocol/subscriptions/declarations.ts";
 import {
   type Change,
   isChange,
+  type Operation,
   type OperationReply,
   refusalReply,
   responseOf,
+  slackMs,
   type TenantOperation,
 } from "../protocol/subscriptions/operation.ts";
 import { dispatcherPaths } from "../protocol/transport/dispatcher.ts";
@@ -12,6 +15,7 @@ import { costMs, RateLimiter } from "../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { type Backend, Store } from "../routing/subscription-store.ts";
 import { Deliveries, type WorkDeps } from "./deliveries.ts";
+import { Handlers } from "./handlers/handlers.ts";
 import type { DispatcherHost } from "./host.ts";
 import { Keyring } from "./keyring.ts";
 import { Checked, type KnownSubscription } from "./known.ts";
@@ -59,6 +63,7 @@ export class Subscriptions {
   readonly #changes: Changes;
   readonly #operations: Operations;
   readonly #deliveries: Deliveries;
+  readonly #handlers: Handlers;
   readonly #keys: Keyring;
   /** The tenants' quotas of wakes. Tenants wait here, because the nodes count this object's requests as the owner's. */
   readonly #limiter: RateLimiter;
@@ -75,7 +80,7 @@ export class Subscriptions {
   #runs = 0;
 
   /** `quota`: see `RateLimiterParts`. */
-  constructor(backend: Backend, host: DispatcherHost, quota: number) {
+  constructor(backend: Backend, host: DispatcherHost, quota: number, handlers: readonly Declaration[]) {
     const deps = { quota, now: () => host.now(), after: byTimer, seesAll: () => false };
     this.#limiter = new RateLimiter(deps);
     this.#operationLimiter = new RateLimiter(deps);
@@ -92,13 +97,15 @@ export class Subscriptions {
     };
     this.#operations = new Operations(this.#registry, store, depsOf(this.#operationLimiter));
     this.#deliveries = new Deliveries(this.#registry, depsOf(this.#limiter));
+    this.#handlers = new Handlers(backend, host, handlers);
   }
 
   /** Serves a request of a node or a Worker. Reading the keys, the delays or the owners wakes no node. */
   async serve(request: Request): Promise<Response> {
-    switch (new URL(request.url).pathname) {
+    const { pathname, searchParams } = new URL(request.url);
+    switch (pathname) {
       case dispatcherPaths.notify:
-        this.notify(await request.json<readonly string[] | null>());
+        this.notify(await request.json<readonly string[] | null>(), Number(searchParams.get("handlers")));
         return new Response(null, { status: 204 });
       case dispatcherPaths.operation:
         return this.operate(await request.json<TenantOperation>()).then(responseOf, responseOfProblem);
@@ -107,7 +114,7 @@ export class Subscriptions {
       case dispatcherPaths.keys:
         return Response.json(await this.#keys.ofCallers());
       case dispatcherPaths.delays:
-        return new Response(this.#registry.delays);
+        return Response.json(this.#handlers.addTo(JSON.parse(this.#registry.delays)));
       case dispatcherPaths.owners:
         return new Response(this.#registry.owners);
       default:
@@ -117,6 +124,8 @@ export class Subscriptions {
 
   /** Throws the problems of `Router`, `overtaken` and `too-many-requests`. */
   async operate(operation: TenantOperation): Promise<OperationReply> {
+    if (operation.kind === "list-handlers" || operation.kind === "change-handler")
+      return this.#bounded(operation.kind, () => this.#handlers.serve(operation)).catch(refusalReply);
     await this.#load();
     const known = "id" in operation ? this.#registry.find(operation.id) : null;
     const tenant = operation.tenant;
@@ -145,7 +154,7 @@ export class Subscriptions {
     }
   }
 
-  #inOrder(operation: TenantOperation): Promise<OperationReply> {
+  #inOrder(operation: TenantOperation<Operation>): Promise<OperationReply> {
     const serve = () => this.#operations.serve(operation, operation.tenant);
     return isChange(operation) ? this.#changes.inOrder(operation, serve) : this.#load().then(serve);
   }
@@ -165,8 +174,9 @@ export class Subscriptions {
     });
   }
 
-  /** Streams have changed (null: any may have). Their subscriptions are checked soon. */
-  notify(paths: readonly string[] | null): void {
+  /** Streams have changed (null: any may have). Their subscriptions are checked soon. `fingerprint`: see `Handlers.notify`. */
+  notify(paths: readonly string[] | null, fingerprint?: number): void {
+    this.#handlers.notify(paths, fingerprint);
     if (!this.#registry.isLoaded) {
       const early = [...this.#early, ...(paths ?? [])];
       this.#early = early.slice(0, earlyMax);
@@ -201,6 +211,7 @@ export class Subscriptions {
 
   /** Does the work that is due, and sets the alarm for the next work. */
   async run(): Promise<void> {
+    this.#handlers.run();
     this.#registry.guard();
     try {
       await this.#load();
@@ -247,12 +258,6 @@ function stepCostMs(known: KnownSubscription | null): number {
   const links = known?.stored.subscription.links.length ?? 0;
   return 2 * costMs.request + costMs.write + links * costMs.row;
 }
-
-/**
- * One change counts as newer than another only if its request began more than this much later, ms. The Worker does not know the
- * dispatcher's clock more exactly.
- */
-const slackMs = 1_000;
 
 /** How long a change is remembered, ms: far longer than a request is on its way. */
 const rememberedMs = 120_000;

@@ -5,6 +5,7 @@ import type { Raft } from "../core/raft/raft.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import type { Declaration } from "../protocol/subscriptions/declarations.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { Splits } from "./splits/splits.ts";
@@ -22,6 +23,8 @@ export interface Host {
   readonly ballast: Ballast | null;
   /** Null: there is no archive. */
   readonly archive: ObjectStore | null;
+  /** The handlers that the Worker declares, if any. */
+  readonly handlers?: readonly Declaration[];
   /** The wall clock, ms since the epoch. May jump. */
   now(): number;
   /** Uniform in [0, 1). */

@@ -3,6 +3,7 @@ import type { Message } from "../core/raft/messages.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { Alarm } from "../protocol/platform/alarm.ts";
+import { declarations, fingerprintOf } from "../protocol/subscriptions/declarations.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -50,6 +51,7 @@ export class ObjectHost implements Host {
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
+  readonly handlers = declarations;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
@@ -134,7 +136,11 @@ export class ObjectHost implements Host {
 
   tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
     const { dispatchers, guard } = this.#deps;
-    this.#dispatcherLink ??= new NotificationLink(dispatchers, clusterNameOf(this.#shard()));
+    this.#dispatcherLink ??= new NotificationLink(
+      dispatchers,
+      clusterNameOf(this.#shard()),
+      fingerprintOf(this.handlers),
+    );
     this.#dispatcherLink.tell(names).then(
       () => guard(() => heard(true)),
       () => guard(() => heard(false)),

@@ -13,8 +13,9 @@ import {
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type { Query, RequestHeader } from "../protocol/transport/requests.ts";
 import { outcomeUnknown } from "./attempts.ts";
-import { type Api, firstShardFor, inEach, newest, type RequestContext, requestOf } from "./context.ts";
+import { type Api, ask, firstShardFor, inEach, newest, type RequestContext, requestOf } from "./context.ts";
 import type { Shard } from "./shard.ts";
+import type { LogQuery } from "./shards.ts";
 import type { Call } from "./world.ts";
 
 /** A replicated subscription, and the version that its next write expects. */
@@ -55,7 +56,7 @@ export class Store {
   }
 
   async get(id: string): Promise<Stored | null> {
-    const entry = await this.#metadata(keyOf(id));
+    const entry = await this.entry(keyOf(id));
     return entry && toStored(entry);
   }
 
@@ -74,14 +75,27 @@ export class Store {
    * version, 0 if it is removed; null if another writer was faster. If the answer is lost, the stored value shows whether the
    * write happened. Throws the problem `outcome-unknown` if it can't tell. `header` is as for `Backend.command`.
    */
-  async put(
+  put(
     id: string,
     subscription: Subscription | null,
     expectedVersion: number,
     header?: RequestHeader,
   ): Promise<number | null> {
-    const value = subscription && encodeSubscription(subscription);
-    const key = keyOf(id);
+    return this.putEntry(
+      keyOf(id),
+      subscription && encodeSubscription(subscription),
+      expectedVersion,
+      header,
+    );
+  }
+
+  /** As `put`, for any key. No two writes may have the same value. */
+  async putEntry(
+    key: string,
+    value: Uint8Array | null,
+    expectedVersion: number,
+    header?: RequestHeader,
+  ): Promise<number | null> {
     const command = { kind: "metadata", name: SUBSCRIPTIONS_LOG, key, value, expectedVersion } as const;
     const outcome = await this.#write(command, header);
     return outcome === "unknown" ? this.#putAgain(command, header) : versionIn(outcome);
@@ -127,12 +141,12 @@ export class Store {
 
   /** The result for `put` if this value was written before; null if this value is not stored. */
   async #found({ key, value }: MetadataCommand): Promise<number | null> {
-    const entry = await this.#metadata(key);
+    const entry = await this.entry(key);
     if (entry === null || value === null) return entry === value ? 0 : null;
     return isEqual(entry.value, value) ? entry.version : null;
   }
 
-  async #metadata(key: string): Promise<MetadataEntry | null> {
+  async entry(key: string): Promise<MetadataEntry | null> {
     const [first] = await this.#page(key, null, 1);
     return first?.key === key ? first : null;
   }
@@ -171,7 +185,10 @@ export interface Backend {
    * to the command. Throws the problems of `Router`.
    */
   command<C extends Command>(command: C, header?: RequestHeader, shard?: number): Promise<OutcomeOf<C>>;
-  /** Asks one shard, by default the first. A query sees every write that was acknowledged before. Throws as `command`. */
+  /**
+   * Asks the shard of the query's log, or else `shard`, by default the first. A query sees every write that was acknowledged before.
+   * Throws as `command`.
+   */
   query<Q extends Query>(query: Q, shard?: number): Promise<ResultOf<Q>>;
 }
 
@@ -201,6 +218,8 @@ export function backendOf(api: Api, begin: () => Call): Backend {
     },
     async query<Q extends Query>(query: Q, slot = 0) {
       const { call, shard } = await context(slot);
+      if ("name" in query)
+        return (await ask({ api, call, shard }, query as LogQuery, newest)).result as ResultOf<Q>;
       return (await api.router.query(call, shard, () => requestOf(query, newest))).result;
     },
   };

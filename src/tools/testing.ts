@@ -12,6 +12,13 @@ import { isLocalVariable, variableNames } from "./local/variables.ts";
 
 /** The options of a cluster for tests. */
 export interface StartOptions {
+  /**
+   * The file of your own Worker, with its routes and handlers. It gets Timberline's bindings and `vars`, which may then have any names.
+   * @default a Worker with only the API
+   */
+  readonly worker?: string;
+  /** Where that Worker mounts the API, such as `/log`. `url` ends with it. @default "/" */
+  readonly path?: string;
   /** How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3 */
   readonly nodes?: 1 | 3 | 5;
   /** The bearer token that requests need. It allows everything. @default requests need no token */
@@ -54,16 +61,16 @@ const quick = { ELECTION_TIMEOUT_MS: "500", HEARTBEAT_MS: "50" };
  * ```
  */
 export async function startTimberline(options: StartOptions = {}): Promise<LocalTimberline> {
-  const { nodes = 3, port = 0, token } = options;
+  const { nodes = 3, port = 0, token, worker: entryPoint, path } = options;
   const unknown = Object.keys(options.vars ?? {}).find((name) => !isLocalVariable(name));
-  if (unknown !== undefined)
+  if (unknown !== undefined && entryPoint === undefined)
     throw new TypeError(`${unknown} is not a variable of the Worker. There are ${variableNames.join(", ")}.`);
   const data = options.data ?? (await mkdtemp(join(tmpdir(), "timberline-")));
   const clean = async (): Promise<void> => {
     if (options.data === undefined) await rm(data, { recursive: true, force: true });
   };
   const vars = { ...quick, ...options.vars, ...(token === undefined ? {} : { ADMIN_TOKEN: token }) };
-  const starting = startCluster({ data, nodes, port, vars, onLog: () => undefined });
+  const starting = startCluster({ data, nodes, port, vars, entryPoint, path, onLog: () => undefined });
   const cluster = await starting.catch((error) => clean().then(() => Promise.reject(error)));
   let stopped: Promise<void> | null = null;
   const stop = (): Promise<void> => {

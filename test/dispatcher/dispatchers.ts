@@ -54,7 +54,7 @@ export class FakeDispatchers {
 
   #of(cluster: string): Subscriptions {
     const served =
-      this.#served.get(cluster) ?? new Subscriptions(this.#backend(cluster), this.#world(), 0.25);
+      this.#served.get(cluster) ?? new Subscriptions(this.#backend(cluster), this.#world(), 0.25, []);
     this.#served.set(cluster, served);
     return served;
   }

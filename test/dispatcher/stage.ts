@@ -3,7 +3,12 @@ import { decodeRecords, encodeRecords } from "../../src/core/log/records.ts";
 import { appendCommand, createCommand } from "../../src/core/log/state.ts";
 import { Subscriptions } from "../../src/dispatcher/subscriptions.ts";
 import { subscriptionInput } from "../../src/protocol/subscriptions/configuration.ts";
-import type { Operation, OperationReply } from "../../src/protocol/subscriptions/operation.ts";
+import type { Declaration } from "../../src/protocol/subscriptions/declarations.ts";
+import type {
+  HandlerOperation,
+  Operation,
+  OperationReply,
+} from "../../src/protocol/subscriptions/operation.ts";
 import type { Subscription } from "../../src/protocol/subscriptions/state.ts";
 import { type Backend, Store } from "../../src/routing/subscription-store.ts";
 import { MemoryBackend } from "./memory-backend.ts";
@@ -20,6 +25,8 @@ export class Stage<B extends Backend = MemoryBackend> {
   now = 4_000_000_000_000;
   /** The quota of a tenant in the next instance of the object. */
   quota = 0.25;
+  /** The handlers in the code of the next instance. */
+  handlers: readonly Declaration[] = [];
   alarmAt: number | null = null;
   readonly storage = new Map<string, string>();
   readonly #instances: object[] = [];
@@ -61,6 +68,7 @@ export class Stage<B extends Backend = MemoryBackend> {
         },
       },
       this.quota,
+      this.handlers,
     );
   }
 
@@ -94,7 +102,7 @@ export class Stage<B extends Backend = MemoryBackend> {
 
   /** By default a creator pays for its creation, and the owner of the cluster for all else. */
   operate(
-    operation: Operation,
+    operation: Operation | HandlerOperation,
     tenant = "prefix" in operation ? operation.prefix : "",
   ): Promise<OperationReply> {
     return this.subscriptions.operate({ ...operation, tenant });

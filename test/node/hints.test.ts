@@ -50,6 +50,24 @@ describe("a leader that loses its memory in each sleep", () => {
     expect(incarnationOf("log-119")?.state.earliest).toBe(1);
   });
 
+  it("reports all logs when new code has a handler, and then only that handler's logs", () => {
+    const { host, hear } = asleepAfter([createCommand("a"), createCommand("b")]);
+    Object.assign(host, { handlers: [{ name: "h", pattern: "a" }] });
+    const told = ["b", "b", "a"].map((log) => {
+      host.forget();
+      const node = new Node(host, drowsy);
+      node.request({ kind: "command", command: appendTo(log) }, 1_000, false, () => {});
+      host.flush();
+      const names = host.told.map((one) => one.names);
+      hear();
+      host.pass(60_000);
+      node.alarm();
+      host.flush();
+      return names;
+    });
+    expect(told).toEqual([[null], [], [["a"]]]);
+  });
+
   it("sweeps the log that woke it at once", () => {
     const settings = { ...plainSettings, retention: { ...keepAll, records: 1 } };
     const { wake, incarnationOf } = asleepAfter(names.map((name) => createCommand(name, { settings })));

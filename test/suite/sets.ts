@@ -23,7 +23,7 @@ const tooLong = [
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
   "test/worker/streams/verbatim-json.test.ts",
-  "test/dispatcher/{control,crashes,routes}.test.ts",
+  "test/dispatcher/{control,crashes,handlers,routes}.test.ts",
 ];
 
 /**

@@ -17,5 +17,12 @@ export function unhealthyText([worst, ...others]: readonly UnhealthySubscription
     waiting: `has been waiting for a worker for ${time}`,
   }[worst.state];
   const more = others.length === 0 ? "" : ` Also look at ${others.map(({ id }) => id).join(", ")}.`;
+  const [, handler] = worst.id.split(" ");
+  if (handler !== undefined) {
+    const what = worst.state === "stopped" ? "has stopped at a record that first failed" : "began to fail";
+    return visible(
+      `The handler ${handler} ${what} ${time} ago: \`timberline handlers get ${handler}\` says where.${more}`,
+    );
+  }
   return visible(`The subscription ${worst.id} ${trouble}.${more}`);
 }

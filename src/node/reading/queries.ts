@@ -73,8 +73,14 @@ export function evaluate(
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
   if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
-  if (query.kind === "ends")
-    return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
+  if (query.kind === "ends") {
+    const { names, key } = query;
+    const ends = headsIn(slots, names, storage, upTo).flatMap(endsOf);
+    return {
+      kind: "ends",
+      ends: key ? ends.map((one) => ({ ...one, metadata: view.metadata(one.log, key) })) : ends,
+    };
+  }
   const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };

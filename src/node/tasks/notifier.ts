@@ -1,6 +1,7 @@
 import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { Index } from "../../core/raft/types.ts";
+import { type Declaration, fingerprintOf, handles } from "../../protocol/subscriptions/declarations.ts";
 import type { Host, NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
@@ -20,6 +21,8 @@ const checkPauseMs = 10_000;
 interface Hints {
   /** Whether the dispatcher has heard of all changes. */
   readonly isHeard?: boolean;
+  /** The fingerprint of the handlers at that time. Other handlers may want changes that were not reported. */
+  readonly handlers?: number;
 }
 
 /**
@@ -27,12 +30,13 @@ interface Hints {
  * one notification at a time, and repeats it until it is heard. A new leader first says that any log may have changed, because
  * its predecessor may have died before it sent a notification.
  *
- * A cluster without subscriptions sends nothing. The leader looks for subscriptions only when it is new, or after a metadata entry was
- * written.
+ * A cluster without subscriptions reports only the logs of its handlers. The leader looks for subscriptions only when it is new, or
+ * after a metadata entry was written.
  */
 export class Notifier implements BackgroundTask {
   readonly #raft: Raft;
   readonly #host: Host;
+  readonly #handlers: readonly Declaration[];
   readonly #answered: () => void;
   /** Only the first shard has the subscriptions. In a later one, their log shows that the cluster has had some. */
   readonly #isFirstShard: boolean;
@@ -54,9 +58,10 @@ export class Notifier implements BackgroundTask {
   constructor({ raft, host, splits, enter }: NodeDeps, hints: Hints) {
     this.#raft = raft;
     this.#host = host;
+    this.#handlers = host.handlers ?? [];
     this.#answered = () => enter(() => {});
     this.#isFirstShard = splits.slotsAt(raft.state.lastIndex).from === 0;
-    if (hints.isHeard !== true) return;
+    if (hints.isHeard !== true || hints.handlers !== fingerprintOf(this.#handlers)) return;
     const { currentTerm, commitIndex } = raft.state;
     this.#begin(currentTerm, commitIndex);
     this.#done(commitIndex);
@@ -64,7 +69,7 @@ export class Notifier implements BackgroundTask {
 
   /** Without hints, each instance would make the dispatcher look at all logs. */
   sleep(): Hints {
-    return { isHeard: this.#heard === this.#raft.state.commitIndex };
+    return { isHeard: this.#heard === this.#raft.state.commitIndex, handlers: fingerprintOf(this.#handlers) };
   }
 
   /** If this node dies while it notifies the dispatcher, the other nodes must be awake to do that instead. */
@@ -96,8 +101,9 @@ export class Notifier implements BackgroundTask {
     if (term !== this.#term) this.#begin(term, lastIndex);
     if (commitIndex === this.#heard || this.#isInFlight || this.#isTooSoon()) return;
     this.#checkSubscriptions(commitIndex);
-    if (this.#hasSubscriptions === true) this.#notify(commitIndex);
-    else if (this.#hasSubscriptions === false) this.#done(commitIndex);
+    if (this.#hasSubscriptions === null) return;
+    if (this.#hasSubscriptions || this.#handlers.length > 0) this.#notify(commitIndex);
+    else this.#done(commitIndex);
   }
 
   /** A new leader learns how much of its log is committed only when an entry of its own term is committed. */
@@ -166,6 +172,8 @@ export class Notifier implements BackgroundTask {
     if (logs.length > namesMax) return null;
     const view = this.#host.storage.view(commitIndex);
     const names = new Set(logs.flatMap((log) => view.incarnationOf(log)?.name ?? []));
+    if (!this.#hasSubscriptions)
+      return [...names].filter((name) => this.#handlers.some((one) => handles(one, name)));
     return [...names].filter((name) => !name.startsWith("_"));
   }
 }

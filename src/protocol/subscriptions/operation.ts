@@ -1,5 +1,6 @@
 import type { Limits } from "../../core/log/metadata.ts";
 import type * as z from "../http/zod.ts";
+import type { HandlerInput } from "./handler-schemas.ts";
 import type { publicKeyOutput, refusalOutput } from "./output.ts";
 import { Refusal, refusalStatus } from "./refusal.ts";
 import type { Ack, Subscription, WakeRef } from "./state.ts";
@@ -13,8 +14,16 @@ export type Operation =
   | AckOperation
   | (WakeRequest & { readonly kind: "release" });
 
+/** A request about the Worker's handlers. Their names have nothing to do with the ids of subscriptions. */
+export type HandlerOperation =
+  | { readonly kind: "list-handlers"; readonly log?: string | undefined }
+  | ({ readonly kind: "change-handler"; readonly name: string; readonly input: HandlerInput } & Pick<
+      Change,
+      "beganAt"
+    >);
+
 /** An operation as the dispatcher gets it. */
-export type TenantOperation = Operation & {
+export type TenantOperation<O = Operation | HandlerOperation> = O & {
   /** The tenant whose quota pays for the operation. */
   readonly tenant: string;
 };
@@ -33,7 +42,13 @@ export type Change = (
   readonly beganAt?: number;
 };
 
-export function isChange(operation: Operation): operation is Change {
+/**
+ * One change counts as newer than another only if its request began more than this much later, ms. The Worker does not know the
+ * dispatcher's clock more exactly.
+ */
+export const slackMs = 1_000;
+
+export function isChange(operation: Operation | HandlerOperation): operation is Change {
   return ["put", "delete", "link", "unlink"].includes(operation.kind);
 }
 

@@ -27,9 +27,12 @@ const clockTimeoutMs = 10_000;
 export class NotificationLink {
   readonly #dispatchers: DurableObjectNamespace;
   readonly #cluster: string;
+  readonly #path: string;
   #stub: DurableObjectStub | null = null;
 
-  constructor(dispatchers: DurableObjectNamespace, cluster: string) {
+  /** `handlers`: the fingerprint of the handlers in the sender's code. */
+  constructor(dispatchers: DurableObjectNamespace, cluster: string, handlers: number) {
+    this.#path = `${dispatcherPaths.notify}?handlers=${handlers}`;
     this.#dispatchers = dispatchers;
     this.#cluster = cluster;
   }
@@ -40,10 +43,10 @@ export class NotificationLink {
    */
   async tell(names: readonly string[] | null): Promise<void> {
     const isKept = this.#stub !== null;
-    // The request that made the first subscription has placed the dispatcher already.
+    // The request that made the first subscription has placed the dispatcher already. Otherwise it starts near this leader.
     this.#stub ??= stubOf(this.#dispatchers, this.#cluster);
     try {
-      const { ok } = await post(this.#stub, this.#cluster, dispatcherPaths.notify, names, callTimeoutMs);
+      const { ok } = await post(this.#stub, this.#cluster, this.#path, names, callTimeoutMs);
       if (!ok) throw new TransportError(`the dispatcher of ${this.#cluster} took no notification`);
     } catch (error) {
       this.#stub = null;

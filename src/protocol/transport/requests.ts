@@ -159,8 +159,8 @@ export interface QueryRequest<Q extends Query = Query> {
 export type Query =
   | PageQuery
   | { readonly kind: "describe"; readonly name: string }
-  /** Where many logs begin and end. */
-  | { readonly kind: "ends"; readonly names: readonly string[] }
+  /** Where many logs begin and end. With `key`, also that metadata entry of each. */
+  | { readonly kind: "ends"; readonly names: readonly string[]; readonly key?: string }
   | ({ readonly kind: "names" } & Listing)
   | LogsQuery
   | MetadataQuery
@@ -440,6 +440,8 @@ export interface LogEnds {
   readonly fresh: Seq;
   readonly earliest: Seq;
   readonly tail: Seq;
+  /** Only if the query has a `key`. */
+  readonly metadata?: MetadataEntry | null;
 }
 
 export interface MetadataList {

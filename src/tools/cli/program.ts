@@ -8,6 +8,7 @@ import { bench, rehearse } from "./commands/bench.ts";
 import { consumers } from "./commands/consumers.ts";
 import { context } from "./commands/context.ts";
 import { dev, init } from "./commands/dev.ts";
+import { handlers } from "./commands/handlers.ts";
 import { logs } from "./commands/logs.ts";
 import { members, transfer } from "./commands/members.ts";
 import { purge } from "./commands/purge.ts";
@@ -29,6 +30,7 @@ const sections = {
     import: importLog,
     logs,
     snapshot,
+    handlers,
     consumers,
     subscriptions,
   },

@@ -10,7 +10,7 @@ export async function bundleWorker(entryPoint: string): Promise<string> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     mainFields: ["browser", "module", "main"],
-    external: ["cloudflare:*"],
+    external: ["cloudflare:*", "node:*"],
     logLevel: "silent",
   });
   // esbuild keeps a process running for the next build.

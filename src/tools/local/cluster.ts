@@ -29,7 +29,9 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
   /** Variables of the Worker. They win over the defaults of a local cluster. */
   readonly vars?: Readonly<Record<string, string>>;
   /** The entry point of another Worker with the same interface. */
-  readonly entryPoint?: string;
+  readonly entryPoint?: string | undefined;
+  /** Where that Worker mounts the API, such as `/log`. The cluster's `url` ends with it. */
+  readonly path?: string | undefined;
 }
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
@@ -84,11 +86,12 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     vars: variables(options, data),
     data: data.path,
   });
+  const url = [runtime.url, ...(options.path ?? "").split("/").filter(Boolean)].join("/");
   try {
     // The runtime has its port, so from now on the directory may hold a cluster.
-    data.markServing(runtime.url);
-    await untilReady(runtime.url, options);
-    return runtime;
+    data.markServing(url);
+    await untilReady(url, options);
+    return { ...runtime, url };
   } catch (error) {
     await runtime.stop();
     throw error;
@@ -120,8 +123,10 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
   let isBootstrapped = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
-    const { status, text } = await attempt(new URL("/readyz", url), {}, stopped);
+    const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
     if (status === 200) return;
+    if (status === 404)
+      throw new Error(`The Worker has no API at ${url}. Give the path at which it mounts timberline().`);
     signal?.throwIfAborted();
     if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
     if (deadline.aborted) {
@@ -137,7 +142,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
  * Lists a log, which bootstraps the shards that do not exist yet. Returns whether that worked. It fails while a shard has no leader.
  */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
-  const list = new URL("/v1/logs?limit=1", url);
+  const list = new URL(`${url}/v1/logs?limit=1`);
   const { status, text } = await attempt(list, { headers: bearer(token) }, signal);
   if (status === 401 || text.includes("/problems/misconfigured")) throw new Error(`${status} ${text}`);
   return status === 200;

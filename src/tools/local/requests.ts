@@ -66,7 +66,7 @@ type Headers = Readonly<Record<string, string>>;
 export async function currentLeader(url: string, headers: Headers = {}, query = ""): Promise<Leadership> {
   const deadline = performance.now() + LEADER_TIMEOUT_MS;
   while (performance.now() < deadline) {
-    const status = new URL(`/v1/cluster${query}`, url);
+    const status = new URL(`${url}/v1/cluster${query}`);
     const { leader, term } = await untilServed<{ leader: number | null; term: number }>(status, { headers });
     if (leader !== null) return { leader, term };
     await setTimeout(POLL_MS);
@@ -76,7 +76,7 @@ export async function currentLeader(url: string, headers: Headers = {}, query = 
 
 /** Crashes a node of a local cluster: it loses its memory, and its requests are cut off. */
 export function crashNode(url: string, node: number, headers: Headers = {}): Promise<void> {
-  return untilServed(new URL(`/v1/local/nodes/${node}/abort`, url), { method: "POST", headers });
+  return untilServed(new URL(`${url}/v1/local/nodes/${node}/abort`), { method: "POST", headers });
 }
 
 /** Crashes the leader of a local cluster. Returns which node it was. */
@@ -88,7 +88,7 @@ export async function crashLeader(url: string, headers: Headers = {}): Promise<L
 
 /** Hands leadership to a node. Resolves once it leads. */
 export async function moveLeadership(url: string, node: number, headers: Headers = {}): Promise<void> {
-  await untilServed(new URL("/v1/cluster/leader", url), {
+  await untilServed(new URL(`${url}/v1/cluster/leader`), {
     method: "POST",
     headers: { ...headers, "Content-Type": "application/json" },
     body: JSON.stringify({ node }),

@@ -6,7 +6,7 @@ import getPort from "get-port";
 import { count } from "../../client/wording/text.ts";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
 import { distancePath } from "../distance/protocol.ts";
-import { shardsAsked, startLocked } from "./cluster.ts";
+import { type ClusterOptions, shardsAsked, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
 import { bearer, currentLeader, untilServed } from "./requests.ts";
 
@@ -16,6 +16,8 @@ const PARENT_POLL_MS = 100;
 type Vars = Readonly<Record<string, string>>;
 
 interface ServeOptions {
+  /** The user's own Worker, if any. */
+  readonly worker: Pick<ClusterOptions, "entryPoint" | "path">;
   /** 0 for any free port. Null for the default port, or a free one if that is in use. */
   readonly port: number | null;
   readonly data: string;
@@ -46,9 +48,12 @@ export async function serve(options: ServeOptions): Promise<void> {
     console.log(`Starting ${which} in ${options.data}`);
     const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
     console.log(modeOf(vars));
-    const cluster = await startLocked({ nodes: data.nodes, vars, port, signal, onLate }, data);
+    const cluster = await startLocked(
+      { ...options.worker, nodes: data.nodes, vars, port, signal, onLate },
+      data,
+    );
     try {
-      if (options.vars.DISTANT === "on") console.log(distanceAdvice(cluster.url));
+      if (options.vars.DISTANT === "on") console.log(distanceAdvice(new URL(cluster.url).origin));
       console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {
@@ -112,7 +117,7 @@ async function choosePort(wanted: number | null): Promise<number> {
 
 async function welcome(url: string, token: string | undefined, { isTarget }: ServeOptions): Promise<string> {
   const { leader, term } = await currentLeader(url, bearer(token));
-  const status = new URL("/v1/cluster", url);
+  const status = new URL(`${url}/v1/cluster`);
   const { shards } = await untilServed<{ shards?: readonly unknown[] }>(status, { headers: bearer(token) });
   const led =
     shards === undefined

@@ -10,6 +10,7 @@ import { subscriptionId } from "../../protocol/subscriptions/input.ts";
 import {
   type CallerKeys,
   type Creation,
+  type HandlerOperation,
   isChange,
   type Operation,
   type TenantOperation,
@@ -46,14 +47,15 @@ export async function jsonBody<T extends z.ZodType>(c: Context<AppEnv>, schema: 
 export async function operate(
   c: Context<AppEnv>,
   api: Api,
-  operation: Operation,
+  operation: Operation | HandlerOperation,
   tenant = c.get("tenant") ?? "",
 ): Promise<Response> {
   const { call, shard } = await contextOf(c, api, TIMEOUT_MS);
   const dispatcher = dispatcherOf(c.env, shard);
-  const aheadMs = isChange(operation)
-    ? await readFromDispatcher("clock", dispatcher.clockAheadMs(api.world.now))
-    : null;
+  const aheadMs =
+    isChange(operation) || operation.kind === "change-handler"
+      ? await readFromDispatcher("clock", dispatcher.clockAheadMs(api.world.now))
+      : null;
   const paid: TenantOperation = { ...operation, tenant };
   const dated =
     aheadMs === null || call.beganAt === null ? paid : { ...paid, beganAt: call.beganAt + aheadMs };

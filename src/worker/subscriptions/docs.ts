@@ -8,7 +8,7 @@ import type { Description, Routes } from "../http/lazy-app.ts";
 
 /** A route of subscriptions, for the OpenAPI document. */
 export interface RouteDocs
-  extends Pick<Operation, "summary" | "description" | "security" | "body" | "responses"> {
+  extends Pick<Operation, "summary" | "description" | "security" | "query" | "body" | "responses"> {
   /** Its refusals besides `INVALID_REQUEST`. Other refusals may have the same statuses. */
   readonly refusals?: readonly RefusalCode[];
   /** Adds what its description refers to. */

@@ -4,6 +4,7 @@ import * as z from "../../protocol/http/zod.ts";
 import { isLocal } from "../../protocol/platform/env.ts";
 import { memoize } from "../../protocol/platform/memoize.ts";
 import { subscriptionInput, targetsOf } from "../../protocol/subscriptions/configuration.ts";
+import { handlerInput, handlersOutput, handlersQuery } from "../../protocol/subscriptions/handler-schemas.ts";
 import {
   ackInput,
   claimInput,
@@ -100,19 +101,32 @@ export const putSubscription = control({
   security: [{ bearer: ["admin"] }],
   summary: "Subscribe to streams",
   description:
-    "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` existing messages do too.",
-  body: subscriptionInput,
+    "Idempotent. A webhook is called (see the webhook `wake`); with the type `pull-wake`, a `#/components/schemas/WakeEvent` is appended to the wake stream, and workers claim. Messages that are appended from now on cause wakes, and with `acks` existing messages do too. With a `#/components/schemas/HandlerInput` as its body, it pauses, resumes or replays a handler instead.",
+  body: z.union([subscriptionInput, handlerInput]),
   describesMore: describeWakes,
   responses: {
     200: json("The subscription exists already, with this configuration.", subscriptionOutput),
     201: json("The subscription was created.", subscriptionOutput),
+    204: { description: "The handler was changed." },
   },
-  refusals: ["WEBHOOK_URL_REJECTED", "SUBSCRIPTION_ALREADY_EXISTS", "QUOTA_EXCEEDED", "INVALID_OFFSET"],
+  refusals: [
+    "WEBHOOK_URL_REJECTED",
+    "SUBSCRIPTION_NOT_FOUND",
+    "SUBSCRIPTION_ALREADY_EXISTS",
+    "QUOTA_EXCEEDED",
+    "INVALID_OFFSET",
+  ],
   async handle(c, api, known) {
     // The body of an unauthorized request is not read.
     const grant = await authorizeTargets(c, "admin", []);
     const id = idOf(c, grant);
-    const { apiUrl, tenant, ...wanted } = await jsonBody(c, subscriptionInput);
+    const body = await jsonBody(c, z.unknown());
+    if (Object(body).type === "handler") {
+      // A handler belongs to the Worker, and so to no tenant.
+      assertAllowed(grant, "admin", "");
+      return operate(c, api, { kind: "change-handler", name: id, input: parsed(handlerInput, body, "body") });
+    }
+    const { apiUrl, tenant, ...wanted } = parsed(subscriptionInput, body, "body");
     const { configuration, acks } = wanted;
     const listed = (acks ?? []).map(({ stream }) => stream);
     await authorizeTargets(c, "admin", [...targetsOf(configuration), ...listed]);
@@ -142,9 +156,20 @@ export const putSubscription = control({
 export const listSubscriptions = control({
   security: [{ bearer: ["read"] }],
   summary: "The subscriptions that the token may read",
-  responses: { 200: json("The subscriptions by id, without their streams.", subscriptionsOutput) },
+  query: handlersQuery,
+  responses: {
+    200: json(
+      "The subscriptions by id, without their streams. Or the handlers.",
+      z.union([subscriptionsOutput, handlersOutput]),
+    ),
+  },
   async handle(c, api) {
     const grant = await authorizeTargets(c, "read", []);
+    const { type, log } = parsed(handlersQuery, c.req.query(), "query");
+    if (type === "handler") {
+      assertAllowed(grant, "read", "");
+      return operate(c, api, { kind: "list-handlers", log });
+    }
     const mayRead = (target: string): boolean => allows(grant, "read", target);
     const all = (await storeOf(c, api).all(grant.prefix)).map((stored) => stored.subscription);
     const subscriptions = all.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);

@@ -55,7 +55,9 @@ describe.each(bases)("the document, of %s", (base) => {
     const { requestBody } = document.paths[`${base}/__ds/subscriptions/{id}${path}`][method];
     expect(requestBody.required).toBe(true);
     const $ref = `#/components/schemas/${name}`;
-    expect(requestBody.content).toEqual({ "application/json": { schema: { $ref } } });
+    const schema =
+      method === "put" ? { anyOf: [{ $ref }, { $ref: "#/components/schemas/HandlerInput" }] } : { $ref };
+    expect(requestBody.content).toEqual({ "application/json": { schema } });
     expect(document.components.schemas[name].type).toBe("object");
   });
 

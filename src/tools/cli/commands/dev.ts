@@ -19,6 +19,8 @@ export const dev = command({
       whole(0, 65_535),
     ),
     data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
+    worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", name),
+    path: option("--path <PATH>", "where that Worker mounts the API (default: /)", name),
     nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["3", "5"]),
     shards: option(
       "--shards <N>",
@@ -39,7 +41,7 @@ export const dev = command({
       variable,
     ),
   },
-  async run({ port = null, data, nodes, shards, distant, auth = false, vars: given = {} }) {
+  async run({ port = null, data, worker, path, nodes, shards, distant, auth = false, vars: given = {} }) {
     const own = data === localData ? ownDevCommand(projectFolder()) : null;
     if (own !== null)
       throw new Failure(
@@ -58,7 +60,15 @@ export const dev = command({
       say("ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
     const { serve } = await import("../../local/serve.ts");
-    await serve({ port, data, nodes: nodes ? Number(nodes) : null, makesToken: auth, vars, isTarget });
+    await serve({
+      worker: { entryPoint: worker, path },
+      port,
+      data,
+      nodes: nodes ? Number(nodes) : null,
+      makesToken: auth,
+      vars,
+      isTarget,
+    });
   },
 });
 

@@ -9,6 +9,7 @@ import {
   TTL_SECONDS_MAX,
   WRITER_SEQ_LENGTH_MAX,
 } from "../../../core/log/limits.ts";
+import { HANDLER_MARK } from "../../../core/log/metadata.ts";
 import { CodecError, unpack } from "../../../core/log/packed.ts";
 import { BatchReader } from "../../../core/log/records.ts";
 import { mapSettings } from "../../../core/log/settings.ts";
@@ -110,7 +111,13 @@ const batch = z
     "has damaged records",
   );
 
-const consumer = z.strictObject({ kind: z.literal("consumer"), consumer: consumerName, position: seq });
+const handlerCursor = z.string().regex(new RegExp(`^${HANDLER_MARK}[\\w.-]{1,64}$`));
+
+const consumer = z.strictObject({
+  kind: z.literal("consumer"),
+  consumer: consumerName.or(handlerCursor),
+  position: seq,
+});
 
 /** More than a record without headers adds to its value, bytes. */
 const framingBytes = 64;

@@ -10,7 +10,9 @@ const waitingMsMax = 600_000;
 export const unhealthyOutput = z
   .array(
     z.object({
-      id: z.string().describe("The subscription's id."),
+      id: z
+        .string()
+        .describe("The subscription's id, or `handler NAME`. A stopped handler waits for an operator."),
       state: z
         .enum(states)
         .describe(

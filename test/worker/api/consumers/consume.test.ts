@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { Timberline } from "../../../../src/client/timberline.ts";
 import { type Harness, withLog } from "../harness.ts";
 import { inTime, until, Worker } from "./worker.ts";
 
@@ -39,6 +40,19 @@ it("a worker that stops has done the record at hand only if it says so", async (
   const records = worker.consume(10);
   for await (const { seq } of records) if (seq === 4 && (await records.commit())) break;
   expect(await stored()).toEqual({ position: 5, isFree: true });
+});
+
+it("a worker that does not follow ends when it has caught up, also if there is nothing to do", async () => {
+  const root = "http://log.test";
+  const client = new Timberline({
+    url: root,
+    fetch: (url, init) => api.request(init.method ?? "GET", url.slice(root.length), init),
+  });
+  for (const count of [10, 0]) {
+    let seen = 0;
+    for await (const _ of client.log("a").consume("c", { follow: false })) seen += 1;
+    expect([seen, await stored()]).toEqual([count, { position: 10, isFree: true }]);
+  }
 });
 
 it("with commits by hand nothing else is done", async () => {

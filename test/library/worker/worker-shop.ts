@@ -1,0 +1,25 @@
+import { Hono } from "hono";
+import * as z from "zod";
+import { client, type HandlerOptions, handle, timberline } from "../../../src/index.ts";
+
+export { TimberlineDispatcher, TimberlineNode } from "../../../src/index.ts";
+
+const options = { logs: "orders/*", schema: z.object({ price: z.number() }), maxRetries: 0, retryDelay: 10 };
+
+handle("invoicing", options, async ({ records }, env: { CURRENCY: string }) => {
+  for (const { json, id } of records) {
+    await client.log("invoices").append({ json: `${json.price} ${env.CURRENCY}` }, { id });
+    await client.log("calls").append({ json: json.price });
+  }
+});
+
+export default new Hono()
+  .post("/declare/:name", async (c) => {
+    handle(c.req.param("name"), await c.req.json<HandlerOptions>(), () => {});
+    return c.text("declared");
+  })
+  .route(
+    "/log",
+    timberline({ authorize: () => ({ actions: ["read", "append", "admin"], prefix: "orders/" }) }),
+  )
+  .onError((error, c) => c.text(String(error)));
