@@ -1,9 +1,11 @@
 /** `npm start` runs worker.ts through this file, under Cloudflare's limits. The file is never deployed. */
+import { TimberlineCache as Cache } from "timberline";
 import { strictCache, strictObject, strictWorker } from "timberline/strict";
 import * as worker from "./worker.ts";
 
 export * from "./worker.ts";
-export const TimberlineCache = strictCache(worker.TimberlineCache);
+// A Worker need not export the cache.
+export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
 

@@ -1,2 +1,14 @@
-/** The API, its cache, and the Durable Objects for logs and subscriptions. README.md shows how to add routes of your own. */
-export { default, TimberlineCache, TimberlineDispatcher, TimberlineNode } from "timberline";
+import { Hono } from "hono";
+import server, { timberline } from "timberline";
+
+// The cache and the Durable Objects that wrangler.toml names.
+export { TimberlineCache, TimberlineDispatcher, TimberlineNode } from "timberline";
+
+const app = new Hono();
+// Put your routes and handlers here: README.md has an example.
+
+// The HTTP API and the dashboard take all remaining paths.
+app.route("/", timberline());
+
+// With a cron trigger and a bucket, `scheduled` makes backups.
+export default { fetch: app.fetch, scheduled: server.scheduled };

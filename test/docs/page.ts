@@ -11,6 +11,8 @@ export interface Block {
   readonly file: string | null;
   /** It does not end by itself: ```sh endless */
   readonly isEndless: boolean;
+  /** It shows the result of work in the background, so it may have to run again: ```sh eventually */
+  readonly isEventual: boolean;
   readonly text: string;
   /** Which heading it is below. */
   readonly section: number;
@@ -28,6 +30,7 @@ export function blocksOf(page: string): readonly Block[] {
       language: info.split(" ")[0] ?? "",
       file: /\[(.+)\]/.exec(info)?.[1] ?? null,
       isEndless: / endless\b/.test(info),
+      isEventual: / eventually\b/.test(info),
       text: content,
       section: headings.filter((heading) => (heading.map?.[0] ?? 0) < (map?.[0] ?? 0)).length,
     }));

@@ -1,4 +1,5 @@
 import { parse as parseToml } from "smol-toml";
+import { vi } from "vitest";
 import { parse as parseYaml } from "yaml";
 import type { Block } from "./page.ts";
 import type { Session } from "./session.ts";
@@ -24,7 +25,11 @@ export async function play(session: Session, block: Block, next: Block | undefin
   if (script === null) return parse(block);
   const shown = next?.language === "text" && next.section === block.section ? session.here(next.text) : "";
   if (block.isEndless) return session.leaveRunning(script, shown === "" ? null : linesOf(shown));
-  const output = await session.run(script);
+  const attempt = async () => check(await session.run(script), shown);
+  return block.isEventual ? vi.waitFor(attempt, { timeout: 60_000, interval: 1_000 }) : attempt();
+}
+
+function check(output: string, shown: string): void {
   if (!linesOf(shown).test(output))
     throw new Error(`It does not print what the page shows. It prints:\n${output}`);
   const [, problem = ""] = /"type":"[^"]*(\/problems\/[\w-]+)"/.exec(output) ?? [];

@@ -60,7 +60,9 @@ export class Session {
 
   /** Runs a script to its end, and returns what it printed. Throws, with that, if it fails. */
   async run(script: string): Promise<string> {
-    if (this.#endless.length === 0) await this.leaveRunning('timberline dev --data "$HOME/cluster"', null);
+    // A new project brings its own cluster.
+    if (this.#endless.length === 0 && !script.includes("timberline init"))
+      await this.leaveRunning('timberline dev --data "$HOME/cluster"', null);
     const remember = `trap 'declare -p > "$HOME/variables"; pwd > "$HOME/directory"' EXIT`;
     const run = this.#bash(`${remember}\n${script}`);
     const { code, stdout } = await patiently(run, run.ended);

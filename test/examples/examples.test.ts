@@ -1,11 +1,13 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { Store } from "../../examples/projects/key-value/store.ts";
-import { Queue } from "../../examples/projects/work-queue/queue.ts";
 import { type Log, Timberline } from "../../src/client/index.ts";
 import { type LocalTimberline, startTimberline } from "../../src/tools/testing.ts";
+import { crashLeaderOf } from "./crash.ts";
 import { Example } from "./example.ts";
 
 let timberline: LocalTimberline;
@@ -39,40 +41,27 @@ test("an account: two processes take out what is there and no more, though the l
   expect(await valuesIn(log)).toEqual([{ amount: 30 }, ...Array(30).fill({ amount: -1 })]);
 });
 
-test("a work queue: a worker is killed, and another one does its job; a bad job holds up none, and is put aside", async () => {
-  const queue = new Queue(new Timberline({ url: timberline.url }), "jobs", [0, 100]);
-  for (const id of ["a", "b", "b", "bad", "c"]) await queue.add(id, id);
-  const killed = start("../test/examples/queue-worker.ts", "b");
-  await vi.waitUntil(() => killed.lines.includes("b"), { timeout: 30_000 });
-  await killed.kill();
-  expect(killed.lines).toEqual(["a", "b"]);
-  const next = start("../test/examples/queue-worker.ts");
-  const errors = ["Error: It is bad.", "Error: It is bad."];
-  for await (const { json } of logOf("jobs/dead").tail({ from: "earliest" })) {
-    expect(json).toEqual({ id: "bad", task: "bad", errors });
-    break;
+test("a work queue on eight shards: the leader crashes during a job; a bad job is tried again, and put aside", async () => {
+  const worker = "examples/projects/work-queue/worker.ts";
+  await using queue = await startTimberline({ worker, nodes: 1, vars: { SHARDS: "8" } });
+  const calls: (readonly [key: unknown, job: unknown])[] = [];
+  await using service = createServer(async ({ url, headers }, response) => {
+    if (calls.push([headers["idempotency-key"], url]) === 2) await crashLeaderOf(queue.url, "jobs/shop", 8);
+    response.writeHead(url === "/bad" ? 500 : 204).end();
+  });
+  await once(service.listen(0, "127.0.0.1"), "listening");
+  const origin = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
+  for (const job of ["a", "b", "b", "bad", "c"]) {
+    const body = JSON.stringify({ url: `${origin}/${job}` });
+    const init = { method: "POST", headers: { "Idempotency-Key": job }, body };
+    expect((await fetch(`${queue.url}/jobs/shop`, init)).status).toBe(202);
   }
-  // The first job may come again too, because a worker notes only now and then how far it is.
-  const begun = () => next.lines.filter((id) => id !== "a");
-  await vi.waitUntil(() => begun().length === 4, { timeout: 30_000 });
-  expect(begun().toSorted()).toEqual(["b", "bad", "bad", "c"]);
-});
-
-test("the queue and the store run on a cluster with eight shards", async () => {
-  await using eight = await startTimberline({ nodes: 1, vars: { SHARDS: "8" } });
-  const client = new Timberline({ url: eight.url });
-  const [queue, store] = [new Queue(client, "jobs", [0, 0]), new Store(client)];
-  await store.set("job", "new");
-  await queue.add("done");
-  const stop = new AbortController();
-  const working = queue.work(async ({ task, errors }) => {
-    if (errors.length === 0) throw new Error("The first attempt fails.");
-    await store.set("job", String(task));
-  }, stop.signal);
-  const { value: change } = await new Store(client).watch(1).next();
-  stop.abort();
-  await working;
-  expect(change).toEqual({ key: "job", value: "done", revision: 2 });
+  // A job may come again, but only with the same key.
+  await expect.poll(() => [...new Map(calls).values()]).toEqual(["/a", "/b", "/bad", "/c"]);
+  const letters = await valuesIn(new Timberline({ url: queue.url }).log("dead-letters/jobs"));
+  expect(letters).toMatchObject([
+    { seq: 2, attempts: 3, error: expect.stringContaining("/bad answers 500") },
+  ]);
 });
 
 test("import: the leader crashes, then the program is killed, and the next run makes the log equal to the file", async () => {

@@ -1,36 +1,44 @@
 /** Takes jobs over HTTP, and does them in the background. */
 import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
-import { client, timberline } from "timberline";
-import { type Job, Queue } from "./queue.ts";
+import { client, handle, timberline } from "timberline";
 
 export { TimberlineDispatcher, TimberlineNode } from "timberline";
 
-const queue = new Queue(client);
-const app = new Hono();
-
-/** Does a job, or throws. This one calls a webhook: put your own work here. */
-async function run({ id, task }: Job): Promise<void> {
-  const { url, body } = task as { readonly url: string; readonly body: unknown };
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": id };
-  const { ok, status } = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
-  if (!ok) throw new Error(`${url} answers ${status}`);
+interface Job {
+  readonly url: string;
+  readonly body: unknown;
 }
 
+// Each job calls another service: put your own work here. With batches of one, a failure repeats no other job.
+handle<Job>("jobs", { logs: "jobs/*", maxBatchSize: 1, maxRetries: 2 }, async ({ records, signal }) => {
+  for (const { id, json } of records) {
+    const headers = { "Content-Type": "application/json", "Idempotency-Key": id };
+    const answer = await fetch(json.url, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(json.body),
+      signal,
+    });
+    await answer.body?.cancel();
+    if (!answer.ok) throw new Error(`${json.url} answers ${answer.status}`);
+  }
+});
+
+const app = new Hono();
+
 // Put your own login here. `npm start` needs no token.
-app.use("/jobs", (c: Context, next) =>
+app.use("/jobs/*", (c: Context, next) =>
   c.env.LOCAL === "on" ? next() : bearerAuth({ token: c.env.ADMIN_TOKEN })(c, next),
 );
 
-app.post("/jobs", async (c) => {
-  const id = await queue.add(await c.req.json(), c.req.header("Idempotency-Key"));
+app.post("/jobs/:queue{[a-z0-9]+}", async (c) => {
+  const id = c.req.header("Idempotency-Key") ?? crypto.randomUUID();
+  await client.log(`jobs/${c.req.param("queue")}`).append({ json: await c.req.json() }, { id });
   return c.json({ id }, 202);
 });
 
 // The API of the logs.
 app.route("/", timberline());
 
-export default {
-  fetch: app.fetch,
-  scheduled: () => queue.work(run, AbortSignal.timeout(55_000)),
-};
+export default app;

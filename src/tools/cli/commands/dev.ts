@@ -119,5 +119,5 @@ ${enter}  echo 'first light' | npx timberline append hello
   npx timberline tail hello -f
 
 http://127.0.0.1:8787 in a browser shows the log and the nodes.
-README.md says how to deploy it.`;
+README.md says how to add routes and handlers, and how to deploy.`;
 }
