@@ -14,9 +14,10 @@ import { fillShop, sell } from "./screenshots/shop.ts";
 const USAGE = `Usage: npm run screenshots
 
 Takes the pictures of the dashboard and of the simulation that README and docs show, in light and dark, and writes them to docs/images.
-It starts a local cluster with the logs of a small shop, builds the site, and needs Chromium at /usr/bin/chromium.`;
+It starts a local cluster with the logs of a small shop, builds the site, and needs Chromium at /usr/bin/chromium-headless-shell.`;
 
 const images = fileURLToPath(new URL("../docs/images/", import.meta.url));
+const entryPoint = fileURLToPath(new URL("screenshots/worker.js", import.meta.url));
 
 const watchedMs = 30_000;
 /** A chart takes its colours anew with its next values. */
@@ -34,12 +35,12 @@ const pictures: readonly (Picture & { readonly view: string })[] = [
   {
     name: "logs",
     view: "logs",
-    shows: (page: Page) => page.locator("tbody td:nth-child(3):not(:empty)").first(),
+    shows: (page: Page) => page.getByRole("link", { name: "dead-letters/" }),
   },
   {
     name: "log",
     view: "logs/orders",
-    shows: (page: Page) => page.locator(".records li").nth(120),
+    shows: (page: Page) => page.getByText("has no price"),
   },
   { name: "rates", view: "rates", shows: (page: Page) => page.locator("canvas").first() },
 ];
@@ -48,9 +49,12 @@ await runProgram(USAGE, async () => {
   buildDashboard();
   await mkdir(images, { recursive: true });
   const data = await mkdtemp(join(tmpdir(), "timberline-screenshots-"));
-  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
+  const browser = await chromium.launch({
+    executablePath: "/usr/bin/chromium-headless-shell",
+    args: ["--no-sandbox"],
+  });
   try {
-    await withCluster({ data, nodes: 5, port: 0 }, ({ url }) => takePictures(browser, url));
+    await withCluster({ data, nodes: 5, port: 0, entryPoint }, ({ url }) => takePictures(browser, url));
     await takeSimulation(browser);
   } finally {
     await browser.close();

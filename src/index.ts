@@ -3,7 +3,7 @@
  * @module timberline
  */
 export type { Permissions } from "./protocol/auth/grant.ts";
-export type { Region } from "./routing/regions.ts";
+export type { Region } from "./protocol/platform/regions.ts";
 export { type HandlerBatch, type HandlerOptions, type HandlerRecord, handle } from "./worker/handle.ts";
 export { client } from "./worker/own-client.ts";
 export type { FollowedLog } from "./worker/service.ts";

@@ -12,10 +12,10 @@ export async function fillShop(client: Timberline): Promise<void> {
   await orders.create({ retention: { ageMs: 90 * day } });
   for (let first = 0; first < 12_000; first += 1_000)
     await orders.append(Array.from({ length: 1_000 }, (_, n) => sale(first + n)));
+  await orders.append({ json: { order: 16_000, item: "gift card" } });
   await orders
-    .consumer("billing")
-    .write({ position: 11_987, lease: { holder: "worker-eu-2", ttl_ms: 600_000 } });
-  await orders.consumer("search-index").write({ position: 9_400 });
+    .consumer("search-index")
+    .write({ position: 11_987, lease: { holder: "indexer-2", ttl_ms: 600_000 } });
   await orders.fork("orders-trial", { until: 8_000 });
 
   await fill(client.log("payments"), 8_200, (n) => ({ json: { order: 4_000 + n, state: "captured" } }));
@@ -34,7 +34,7 @@ export async function fillShop(client: Timberline): Promise<void> {
 
 /** Goes on selling until the signal is aborted. */
 export async function sell(orders: Log, signal: AbortSignal): Promise<void> {
-  for (let n = 12_000; !signal.aborted; n++) {
+  for (let n = 12_001; !signal.aborted; n++) {
     await orders.append(sale(n));
     await setTimeout(everyMs);
   }

@@ -1,7 +1,8 @@
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
-import { ClusterPoller, HealthBanner } from "./cluster-state.tsx";
+import { ClusterPoller, HealthBadge, HealthBanner, useClusterState } from "./cluster-state.tsx";
+import { Handlers } from "./handlers.tsx";
 import { useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";
@@ -16,18 +17,24 @@ import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 interface View {
   readonly name: string;
   readonly title: string;
+  /** A token with a prefix may not see it. */
+  readonly needsAllLogs?: true;
   /** `rest` is what follows the view's name in the address: `orders` in `#/logs/orders`; `""`: nothing. */
   readonly Content: ComponentType<{ readonly rest: string }>;
 }
 
-/** The views in the order of the navigation. The first one is the default. */
-const views: readonly [View, ...View[]] = [
-  { name: "cluster", title: "Cluster", Content: ClusterView },
+/** The views about data, in the order of the navigation. The first one is the default. */
+const dataViews: readonly [View, ...View[]] = [
   { name: "logs", title: "Logs", Content: Logs },
+  { name: "handlers", title: "Handlers", Content: Handlers, needsAllLogs: true },
   { name: "subscriptions", title: "Subscriptions", Content: Subscriptions },
-  { name: "rates", title: "Rates", Content: Rates },
   { name: "tenants", title: "Tenants", Content: Tenants },
 ];
+
+const nodes: View = { name: "cluster", title: "Nodes", Content: ClusterView, needsAllLogs: true };
+
+/** The views under "Cluster". */
+const clusterViews: readonly View[] = [nodes, { name: "rates", title: "Rates", Content: Rates }];
 
 /** The guide is not in the navigation: other views link to it. It asks the cluster for nothing, so it needs no token. */
 const guide: View = { name: "incidents", title: "Incidents", Content: Incidents };
@@ -38,7 +45,7 @@ const tokenKey = "timberline.token";
 /** The navigation, and below it one view or the form that asks for a token. */
 export function App() {
   const [name = "", ...rest] = useRoute();
-  const view = [...views, guide].find((candidate) => candidate.name === name) ?? views[0];
+  const view = [...dataViews, ...clusterViews, guide].find((one) => one.name === name) ?? dataViews[0];
   const isUserActive = useUserActivity();
   const [token, setToken] = useState(sessionStorage.getItem(tokenKey));
   const [refusal, setRefusal] = useState<string | null>(null);
@@ -62,48 +69,63 @@ export function App() {
     setToken(entered);
     setRefusal(null);
   };
-  const content = <view.Content rest={rest.join("/")} />;
-  const showsNodes = view === views[0];
+  const pollMs = view === nodes ? statusPollMs.nodes : statusPollMs.others;
+  const isInCluster = clusterViews.includes(view);
   return (
     <Session.Provider value={{ ...access, isUserActive, offlineSince }}>
-      <header class="frame">
-        <a class="brand" href="#/">
-          Timberline
-        </a>
-        <nav aria-label="Views">
-          {views.map(({ name, title }) => (
-            <a key={name} href={`#/${name}`} aria-current={name === view.name ? "page" : undefined}>
-              {title}
-            </a>
-          ))}
-        </nav>
-        {token !== null && (
-          <button type="button" class="quiet" onClick={forget}>
-            Forget token
-          </button>
-        )}
-      </header>
-      <main>
-        {view === guide ? (
-          content
-        ) : refusal === null ? (
-          // The key restarts the views with each new client, so nothing continues with an old token.
-          <ClusterPoller key={token} everyMs={showsNodes ? statusPollMs.nodes : statusPollMs.others}>
-            {!isUserActive && (
-              <p class="notice">
-                This page now updates once a minute, to save requests. Move the pointer or press a key to
-                speed it up.
-              </p>
-            )}
-            {!showsNodes && <HealthBanner />}
-            {/* Each address begins anew, and without the dialog of the previous address. */}
-            <DialogHost key={[view.name, ...rest].join("/")}>{content}</DialogHost>
-          </ClusterPoller>
-        ) : (
-          <TokenForm reason={refusal} hadToken={token !== null} onEnter={enter} />
-        )}
-      </main>
+      {/* The key restarts the views with each new client, so nothing continues with an old token. */}
+      <ClusterPoller key={token} everyMs={refusal === null ? pollMs : undefined}>
+        <header class="frame">
+          <a class="brand" href="#/">
+            Timberline
+          </a>
+          <Tabs
+            label="Views"
+            views={[...dataViews, { ...nodes, title: "Cluster" }]}
+            current={isInCluster ? nodes : view}
+          />
+          {token !== null && (
+            <button type="button" class="quiet" onClick={forget}>
+              Forget token
+            </button>
+          )}
+          {refusal === null && <HealthBadge />}
+        </header>
+        {refusal === null && <HealthBanner />}
+        <main>
+          {refusal === null || view === guide ? (
+            // Each address begins anew, and without the dialog of the previous address.
+            <DialogHost key={[view.name, ...rest].join("/")}>
+              {!isUserActive && (
+                <p class="notice">
+                  This page now updates once a minute, to save requests. Move the pointer or press a key to
+                  speed it up.
+                </p>
+              )}
+              {isInCluster && <Tabs label="Cluster" views={clusterViews} current={view} />}
+              <view.Content rest={rest.join("/")} />
+            </DialogHost>
+          ) : (
+            <TokenForm reason={refusal} hadToken={token !== null} onEnter={enter} />
+          )}
+        </main>
+      </ClusterPoller>
     </Session.Provider>
+  );
+}
+
+/** Links to those of the views that the token may see. */
+function Tabs({ label, views, current }: { label: string; views: readonly View[]; current: View }) {
+  const { isForbidden } = useClusterState();
+  const allowed = views.filter(({ needsAllLogs }) => !(isForbidden && needsAllLogs));
+  return (
+    <nav class="tabs" aria-label={label}>
+      {allowed.map(({ name, title }) => (
+        <a key={name} href={`#/${name}`} aria-current={name === current.name ? "page" : undefined}>
+          {title}
+        </a>
+      ))}
+    </nav>
   );
 }
 

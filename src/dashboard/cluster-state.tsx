@@ -1,9 +1,19 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
-import { healthOf, lacksMajority, shardsIn } from "../client/wording/health.ts";
-import { type Query, useInterval, useQuery } from "./hooks.ts";
-import { useSession } from "./session.ts";
+import { isProblem } from "../client/errors.ts";
+import {
+  down,
+  type Health,
+  healthOf,
+  lacksMajority,
+  shardsIn,
+  warning,
+  well,
+} from "../client/wording/health.ts";
+import { withElections } from "./cluster/changes.ts";
+import { historyHook, type Query, useInterval, useQuery } from "./hooks.ts";
+import { messageOf, url, useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
@@ -20,6 +30,10 @@ interface ClusterState extends Query<ClusterStatus> {
   readonly isCurrent: boolean;
   /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
   readonly isLeaderless: boolean;
+  /** The one verdict; null: it is not known now. */
+  readonly health: Health | null;
+  /** The token is only for some logs, so it may not read the status. */
+  readonly isForbidden: boolean;
   /** The id of the shard whose nodes the views show. */
   readonly shard: string;
   readonly chooseShard: (id: string) => void;
@@ -33,9 +47,15 @@ export function useClusterState(): ClusterState {
   return state;
 }
 
+/** A text that changes when a subscription or a handler gets into trouble, or out of it. */
+export const useTroubles = (): string =>
+  (useClusterState().value?.unhealthySubscriptions ?? []).map(({ id, state }) => `${id} ${state}`).join();
+
+const useElections = historyHook(withElections);
+
 interface PollerProps {
-  /** How often the nodes are asked, ms. Asking wakes no node. */
-  readonly everyMs: number;
+  /** How often the nodes are asked, ms. Asking wakes no node. Undefined: only once. */
+  readonly everyMs: number | undefined;
   readonly children: ComponentChildren;
 }
 
@@ -47,22 +67,46 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
     everyMs,
   );
   const { value: status, error } = query;
+  const isForbidden = isProblem(error, "forbidden");
+  const readiness = useQuery(
+    async (signal) => (isForbidden ? readinessOf(signal) : null),
+    isForbidden,
+    isForbidden ? everyMs : undefined,
+  );
   const [isOld, setOld] = useState(false);
   const [shard, chooseShard] = useState("0");
-  const intervalMs = useInterval(everyMs);
+  const intervalMs = useInterval(everyMs ?? 0);
   useEffect(() => {
     setOld(false);
     const timer = setTimeout(() => setOld(true), intervalMs + lateMs);
     return () => clearTimeout(timer);
-  }, [status, intervalMs]);
+  }, [status, readiness.value, intervalMs]);
   const isCurrent = status !== undefined && error === undefined && offlineSince === null && !isOld;
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
+  const elections = useElections(status?.shards?.find(({ id }) => id === shard) ?? status, shard);
+  const verdict = (): Health | null => {
+    if (offlineSince !== null)
+      return down(`The API has not answered since ${clockOf(offlineSince)}. What you see is older.`);
+    if (isForbidden) return isOld ? null : (readiness.value ?? null);
+    if (error !== undefined) return warning(`The status is not known. ${messageOf(error)}`);
+    return isCurrent ? healthOf(status.shards ? { ...status, shard } : status, elections.length) : null;
+  };
   return (
-    <StateContext.Provider value={{ ...query, isCurrent, isLeaderless, shard, chooseShard }}>
+    <StateContext.Provider
+      value={{ ...query, isCurrent, isLeaderless, isForbidden, health: verdict(), shard, chooseShard }}
+    >
       {children}
     </StateContext.Provider>
   );
+}
+
+/** What everybody may know of the cluster's health. Asking wakes no node. */
+async function readinessOf(signal: AbortSignal): Promise<Health> {
+  const response = await fetch(new URL("readyz", url), { signal }).catch(() => null);
+  return response?.ok
+    ? well("The cluster has a leader. This token may not see more of its health.")
+    : down("The cluster is not ready for appends. What you see here may not be the newest.");
 }
 
 /** Chooses the shard whose nodes the views show, if the cluster has several. */
@@ -84,30 +128,32 @@ export function ShardChoice() {
   );
 }
 
-interface HealthBannerProps {
-  /** Elections of the last minute in the chosen shard, if the view counts them. With this, the verdict is shown even if all is well. */
-  readonly elections?: number;
+/** The class that gives each level of health its colour. */
+export const tones = { well: "well", warning: "warning", down: "bad" } as const;
+
+/** The verdict in a word or two. It is always in sight. */
+export function HealthBadge() {
+  const { health, isForbidden } = useClusterState();
+  const words = { well: isForbidden ? "Serving" : "Healthy", warning: "Needs attention", down: "Down" };
+  return (
+    <a
+      class={`badge ${health ? tones[health.level] : ""}`}
+      href={isForbidden ? "#/incidents" : "#/cluster"}
+      title={health?.text}
+    >
+      {health ? words[health.level] : "Checking …"}
+    </a>
+  );
 }
 
-/** How the cluster is, and what to do. It says nothing that may no longer be true. */
-export function HealthBanner({ elections }: HealthBannerProps) {
-  const { offlineSince } = useSession();
-  const { value: status, isCurrent, isLeaderless, shard } = useClusterState();
-  if (offlineSince !== null)
-    return (
-      <p role="alert" class="notice bad">
-        The API has not answered since {clockOf(offlineSince)}. What you see is older.
-      </p>
-    );
-  if (!isCurrent || status === undefined) return null;
-  const { level, text } = healthOf(status.shards ? { ...status, shard } : status, elections);
-  if (elections === undefined && level !== "down") return null;
-  const parts = text.split("`");
+/** What is wrong, and what to do; nothing if all is well. */
+export function HealthBanner() {
+  const { health, isLeaderless } = useClusterState();
+  if (health === null || health.level === "well") return null;
   return (
-    <p role="status" class={`notice ${{ well: "", warning: "warning", down: "bad" }[level]}`}>
-      {parts.map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
-      {elections === undefined && isLeaderless && " What you see here may not be the newest."}{" "}
-      {level !== "well" && <a href="#/incidents">What to do</a>}
+    <p role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
+      {health.text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+      {isLeaderless && " What you see here may not be the newest."} <a href="#/incidents">What to do</a>
     </p>
   );
 }

@@ -8,6 +8,8 @@ import { useSession } from "./session.ts";
 export interface Query<T> {
   /** The last answer; undefined: there is none yet. */
   readonly value?: T;
+  /** When it came, ms since the epoch. */
+  readonly at?: number;
   /** Why the last attempt was refused or failed; undefined: no failure. `HealthBanner` reports an API that does not answer. */
   readonly error?: unknown;
   /** Asks again at once. */
@@ -19,12 +21,14 @@ const retryMs = 1_000;
 
 /**
  * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it asks again that long
- * after each answer, while the dashboard is visible. A dashboard that nobody uses asks less often.
+ * after each answer, while the dashboard is visible. A dashboard that nobody uses asks less often. `isCostly` ends the
+ * polling after an answer that took too much work.
  */
 export function useQuery<T>(
   ask: (signal: AbortSignal) => Promise<T>,
   subject: unknown,
   everyMs?: number,
+  isCostly?: (value: T) => boolean,
 ): Query<T> {
   const [answer, setAnswer] = useState<Omit<Query<T>, "refetch">>({});
   const [round, setRound] = useState(0);
@@ -38,7 +42,8 @@ export function useQuery<T>(
       let pauseMs = intervalMs;
       try {
         const value = await ask(signal);
-        if (!signal.aborted) setAnswer({ value });
+        if (!signal.aborted) setAnswer({ value, at: Date.now() });
+        if (isCostly?.(value)) return;
       } catch (error) {
         const isUnreachable = isProblem(error, "unreachable");
         if (isUnreachable) pauseMs = retryMs;
@@ -87,7 +92,8 @@ export interface Polled<T> {
 
 /**
  * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such history, so a view
- * that is opened again continues it. A history is about one shard, and begins again for another.
+ * that is opened again continues it. A history is about one shard, and begins again for another. `at` is when the answer
+ * came, which may be before its view was opened.
  */
 export function historyHook<T, H>(
   add: (history: readonly H[], before: Polled<T>, now: Polled<T>) => readonly H[],
@@ -96,12 +102,12 @@ export function historyHook<T, H>(
     Timberline,
     { readonly history: readonly H[]; readonly last: Polled<T>; readonly shard: string }
   >();
-  return (answer: T | undefined, shard = "0"): readonly H[] => {
+  return (answer: T | undefined, shard: string, at = Date.now()): readonly H[] => {
     const { client } = useSession();
     const before = kept.get(client);
     const { history = [], last } = before?.shard === shard ? before : {};
     if (answer === undefined || answer === last?.value) return history;
-    const now = { value: answer, at: Date.now() };
+    const now = { value: answer, at };
     const next = last ? add(history, last, now) : history;
     kept.set(client, { history: next, last: now, shard });
     return next;

@@ -45,7 +45,7 @@ export function connect(token: string | null, { onRefused, onContact }: Listener
   const client = new Timberline({
     url,
     token: token ?? undefined,
-    onAttempt({ url, status, error, durationMs }) {
+    onAttempt({ status, error, durationMs }) {
       const now = performance.now();
       // A proxy may answer in place of the API.
       const isAnswered = status !== null && !isProblem(error, "unexpected-answer");
@@ -53,9 +53,6 @@ export function connect(token: string | null, { onRefused, onContact }: Listener
       // A failure counts only if no answer has come since its request began.
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
       if (status === 401) onRefused(messageOf(error));
-      // The first view is the cluster. A token for only some logs may not read it, so such users begin with their logs.
-      if (status === 403 && new URL(url).pathname.endsWith("/v1/cluster") && location.hash === "")
-        location.replace("#/logs");
     },
   });
   const { actions = ["append", "admin"], prefix = "" } = signedPermissions(token ?? "") ?? {};
@@ -72,5 +69,5 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The address of a log. Its name may contain anything. */
-export const logHref = (name: string): string => `#/logs/${encodeURIComponent(name)}`;
+/** The address of a log, or of a folder if the name ends with a slash. */
+export const logHref = (name: string): string => `#/logs/${encodeURI(name)}`;

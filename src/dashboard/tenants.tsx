@@ -24,10 +24,7 @@ export function Tenants() {
   const { client, prefix: own, allows } = useSession();
   const cluster = client.cluster();
   const [prefix, setPrefix] = useState(own);
-  const { value, error, refetch } = useQuery(
-    async (signal) => ({ tenants: await find(cluster, prefix, signal), at: Date.now() }),
-    prefix,
-  );
+  const { value, at = 0, error, refetch } = useQuery((signal) => find(cluster, prefix, signal), prefix);
   const lookUp = submitTo((fields) => {
     setPrefix(fields.prefix || own);
     refetch();
@@ -49,14 +46,9 @@ export function Tenants() {
       <Failure of={error} />
       {value && (
         <>
-          <Table
-            columns={[...columns, { class: "acts", cell: limitButton }]}
-            rows={value.tenants}
-            by="prefix"
-          />
+          <Table columns={[...columns, { class: "acts", cell: limitButton }]} rows={value} by="prefix" />
           <p class="soft">
-            Counted at {clockOf(value.at)}.{" "}
-            {value.tenants.length === shownMax && `These are the first ${shownMax}. `}
+            Counted at {clockOf(at)}. {value.length === shownMax && `These are the first ${shownMax}. `}
             “Work” is estimated processor time since the nodes last started.
           </p>
         </>
@@ -74,12 +66,7 @@ async function find(cluster: Cluster, prefix: string, signal: AbortSignal): Prom
 
 const columns: readonly Column<Tenant>[] = [
   { title: "Tenant", class: "head", cell: tenantName },
-  ...tenantColumns.map(([title, cell]) => ({
-    title,
-    class: "number",
-    cell,
-    unit: () => title.toLowerCase(),
-  })),
+  ...tenantColumns.map(([title, cell]) => ({ title, class: "number", cell })),
 ];
 
 const fields: readonly (readonly [name: keyof Limits, label: string, unit: number])[] = [

@@ -1,6 +1,7 @@
 import { type ComponentChildren, type ComponentProps, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
 import { distance } from "../client/wording/text.ts";
+import type { Query } from "./hooks.ts";
 import { messageOf } from "./session.ts";
 
 /** The values of a form, by the names of its fields. A box that is not checked is left out. */
@@ -181,8 +182,6 @@ export interface Column<Row> {
   /** Its cells name their rows, for screen readers. */
   readonly isHeader?: true;
   readonly cell: (row: Row) => ComponentChildren;
-  /** What follows the value on a narrow screen, where the titles are hidden. */
-  readonly unit?: (row: Row) => string;
 }
 
 interface TableProps<Row> {
@@ -195,11 +194,13 @@ interface TableProps<Row> {
 export function Table<Row>({ columns, rows, by }: TableProps<Row>) {
   const titleOf = ({ title, class: classes }: Column<Row>) =>
     title ? <th class={classes}>{title}</th> : <td />;
-  const cellOf = (row: Row, { class: classes, isHeader, cell, unit }: Column<Row>) =>
+  const cellOf = (row: Row, { class: classes, isHeader, cell, title }: Column<Row>) =>
     isHeader ? (
-      <th scope="row">{cell(row)}</th>
+      <th scope="row" data-title={title}>
+        {cell(row)}
+      </th>
     ) : (
-      <td class={classes} data-unit={unit?.(row)}>
+      <td class={classes} data-title={title}>
         {cell(row)}
       </td>
     );
@@ -225,6 +226,42 @@ export function Fact({ name, children }: { readonly name: string; readonly child
     <div>
       <dt>{name}</dt>
       <dd>{children}</dd>
+    </div>
+  );
+}
+
+interface ReaderCardProps {
+  readonly kind: "Handler" | "Subscription" | "Consumer";
+  readonly name: string;
+  readonly state: string;
+  readonly children: ComponentChildren;
+}
+
+const stateTones: Readonly<Record<string, string>> = { active: "well", idle: "", paused: "warning" };
+
+/** Something that works through the records of logs, and how it is. */
+export function ReaderCard({ kind, name, state, children }: ReaderCardProps) {
+  return (
+    <article class="card stack reader" aria-label={`${kind} ${name}`}>
+      <div class="row">
+        <h2 class="grow">
+          <small class="state">{kind}</small> {name}
+        </h2>
+        <span class={`badge ${stateTones[state] ?? "bad"}`}>{state}</span>
+      </div>
+      {children}
+    </article>
+  );
+}
+
+/** Says how old an answer is that is not polled, and asks again. */
+export function Refresh({ of: { at, refetch } }: { readonly of: Query<unknown> }) {
+  return (
+    <div class="row end">
+      {at && <span class="state">As of {clockOf(at)}</span>}
+      <button type="button" onClick={refetch}>
+        Refresh
+      </button>
     </div>
   );
 }

@@ -1,10 +1,10 @@
 import { firstSlotOf } from "../core/log/slot.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import { type Env, isLocal } from "../protocol/platform/env.ts";
+import { isJurisdiction, type Jurisdiction, regionsWithin } from "../protocol/platform/regions.ts";
 import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
 import { DispatcherClient } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import { isJurisdiction, type Jurisdiction, regionsWithin } from "./regions.ts";
 
 type Vars = Pick<Env, "JURISDICTION" | "LOCAL">;
 

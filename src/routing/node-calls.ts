@@ -1,3 +1,4 @@
+import { distance } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
@@ -5,7 +6,6 @@ import { lost } from "./attempts.ts";
 import { hedgeMsOf, type SilentNodes } from "./hedging.ts";
 import type { LeaderHints, Target } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
-import { distance } from "./regions.ts";
 import type { Shard } from "./shard.ts";
 import type { Call, World } from "./world.ts";
 

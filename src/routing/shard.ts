@@ -4,9 +4,9 @@ import type { Identity } from "../core/raft/configuration.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
+import { isRegion, neighbourOf } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { assertWithin } from "./jurisdiction.ts";
-import { isRegion, neighbourOf } from "./regions.ts";
 
 /** The most nodes of a shard. At its bootstrap their number is odd. */
 export const NODES_MAX = 7;

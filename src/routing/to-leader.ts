@@ -1,5 +1,6 @@
 import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem } from "../protocol/http/problem.ts";
+import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import type {
   Answer,
@@ -17,7 +18,6 @@ import type { Target } from "./leader-hints.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
-import { distance, distanceBetween } from "./regions.ts";
 import { toAny } from "./to-any.ts";
 
 export type LeaderRequest =

@@ -6,8 +6,8 @@ const minuteMs = 60_000;
 /** When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll adds at most one. */
 export function withElections(
   times: readonly number[],
-  before: Polled<ClusterStatus>,
-  now: Polled<ClusterStatus>,
+  before: Polled<{ readonly term: number }>,
+  now: Polled<{ readonly term: number }>,
 ): readonly number[] {
   const recent = times.filter((at) => at > now.at - minuteMs);
   return now.value.term > before.value.term ? [...recent, now.at] : recent;

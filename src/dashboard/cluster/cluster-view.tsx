@@ -1,11 +1,11 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
-import { HealthBanner, nodeTimeoutMs, ShardChoice, useClusterState } from "../cluster-state.tsx";
+import { nodeTimeoutMs, ShardChoice, tones, useClusterState } from "../cluster-state.tsx";
 import { historyHook, type Polled, type Query, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
 import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx";
-import { changesBetween, withElections } from "./changes.ts";
+import { changesBetween } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
 import { Members, withRates } from "./members.tsx";
 import { SplitProgress, SplitShard } from "./splits.tsx";
@@ -19,17 +19,15 @@ interface Change {
 /** How many of the newest changes are shown. */
 const changesMax = 50;
 const useChanges = historyHook(withChanges);
-const useElections = historyHook(withElections);
 const useRates = historyHook(withRates);
 
 /** The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of the chosen shard. */
 export function ClusterView() {
-  const { value: whole, error, shard } = useClusterState();
+  const { value: whole, error, shard, health } = useClusterState();
   const chosen = useShardStatus();
   const { value: status } = chosen;
   const changes = useChanges(status, shard);
-  const elections = useElections(status, shard);
-  const rates = useRates(status, shard);
+  const rates = useRates(status, shard, chosen.at);
   const actions = status && (
     <>
       <AddMember status={status} />
@@ -46,7 +44,7 @@ export function ClusterView() {
         {whole?.shards === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />
-      <HealthBanner elections={elections.length} />
+      {health?.level === "well" && <p class="soft">{health.text}</p>}
       <SplitProgress />
       {whole?.shards && (
         <>
@@ -75,31 +73,30 @@ export function ClusterView() {
 /** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
 function useShardStatus(): Partial<Query<ClusterStatus | undefined>> {
   const { client } = useSession();
-  const { value: whole, shard } = useClusterState();
+  const whole = useClusterState();
+  const { shard } = whole;
   const { value, error } = useQuery(
     async (signal) =>
       shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeTimeoutMs, signal }),
     shard,
     shard === "0" ? undefined : statusPollMs.nodes,
   );
-  if (shard === "0") return { value: whole };
+  if (shard === "0") return whole;
   // The answer about the shard that was chosen before must not be shown, or acted on.
   return { value: value?.shard === shard ? value : undefined, error };
 }
 
-const stateClasses = { well: "well", warning: "warning", down: "bad" } as const;
-
 const shardColumns: readonly Column<ShardSummary>[] = [
   { title: "Shard", isHeader: true, cell: ({ id }) => id },
-  { title: "Leader", class: "head", cell: (shard) => shardFacts(shard).leader },
+  { title: "Leader", cell: (shard) => shardFacts(shard).leader },
   {
     title: "State",
     cell(shard) {
       const { level, state } = shardFacts(shard);
-      return <span class={stateClasses[level]}>{state}</span>;
+      return <span class={tones[level]}>{state}</span>;
     },
   },
-  { title: "Nodes down", cell: (shard) => shardFacts(shard).silent },
+  { title: "Nodes down", cell: (shard) => shardFacts(shard).silent || "none" },
   { title: "Storage", class: "number", cell: (shard) => shardFacts(shard).storage },
 ];
 

@@ -3,6 +3,7 @@ import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-
 import { toleranceText } from "../../client/wording/health.ts";
 import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { count } from "../../client/wording/text.ts";
+import { regionsWithin } from "../../protocol/platform/regions.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton, type Fields, Menu } from "../widgets.tsx";
@@ -69,13 +70,6 @@ function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
   return `Then there are ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
 }
 
-/** The regions that a new node may have, by the cluster's jurisdiction. */
-const regionsWithin: Readonly<Record<"eu" | "us" | "none", readonly Region[]>> = {
-  eu: ["weur", "eeur"],
-  us: ["wnam", "enam"],
-  none: Object.keys(regionNames) as Region[],
-};
-
 interface RegionFieldProps {
   /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
   readonly others: readonly ClusterMember[];
@@ -83,7 +77,8 @@ interface RegionFieldProps {
 }
 
 function RegionField({ others, proposed }: RegionFieldProps) {
-  const regions = regionsWithin[useClusterState().value?.jurisdiction ?? "none"];
+  const jurisdiction = useClusterState().value?.jurisdiction;
+  const regions = jurisdiction ? regionsWithin[jurisdiction] : (Object.keys(regionNames) as Region[]);
   const used = others.map(({ region }) => elsewhere[region] ?? region);
   const usable = regions.filter((region) => !(region in elsewhere));
   const groups = {

@@ -25,7 +25,7 @@ export function Members({ status, rates }: MembersProps) {
     { title: "Role", cell: roleOf },
     { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
     { title: "Round trip", class: "number", cell: roundTripOf },
-    { title: "Behind", class: "number", cell: lagOf, unit: () => "behind" },
+    { title: "Behind", class: "number", cell: ({ lag }) => lag?.toLocaleString("en") },
     { title: "Entries a second", class: "number minor", cell: rateOf },
     { title: "Storage", class: "number", cell: storageOf },
     { class: "acts", cell: (member) => <MemberActions member={member} status={status} /> },
@@ -38,9 +38,6 @@ const regionOf = ({ region }: ClusterMember) => (
     <span class="location">{regionNames[region as Region]}</span> <span class="soft">{region}</span>
   </>
 );
-
-const lagOf = ({ lag }: ClusterMember) =>
-  lag === 0 ? <span class="minor">0</span> : lag?.toLocaleString("en");
 
 /** How much storage a node uses, and what share of its limit that is. */
 function storageOf(member: ClusterMember): string | null {

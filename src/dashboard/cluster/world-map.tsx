@@ -1,4 +1,5 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
+import { locations } from "../../protocol/platform/regions.ts";
 import { roundTripOf, stateOf } from "./members.tsx";
 
 /**
@@ -48,21 +49,6 @@ const step = 4;
 const north = 74;
 const west = -178;
 
-/** The rough position of the platform's data centres in each region: longitude and latitude. */
-const locations: Readonly<Record<Region, readonly [number, number]>> = {
-  wnam: [-120, 40],
-  enam: [-78, 40],
-  sam: [-47, -22],
-  weur: [0, 50],
-  eeur: [24, 50],
-  apac: [114, 24],
-  "apac-ne": [138, 37],
-  "apac-se": [104, 2],
-  oc: [148, -34],
-  afr: [28, -27],
-  me: [50, 26],
-};
-
 /** The land as a path. One unit of the map is one degree. */
 const dots = land
   .flatMap((row, y) =>
@@ -77,14 +63,14 @@ const apart = 18;
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
-    const [longitude, latitude] = locations[member.region as Region];
+    const { longitude, latitude } = locations[member.region as Region];
     // East of `weur` there is no room: `eeur` is there.
     const aside = before * (member.region === "weur" ? -apart : apart);
     return { member, x: longitude - west + step + aside, y: north - latitude + step };
   });
   // The round trips of close neighbours would touch, so every second one stands above its node.
   const isAbove = (x: number, y: number): boolean =>
-    placed.filter((other) => other.y === y && other.x < x).length % 2 === 1;
+    placed.filter((other) => Math.abs(other.y - y) < step && other.x < x).length % 2 === 1;
   const centre = placed.find(({ member }) => member.id === leader);
   return (
     <svg class="box map" viewBox="24 0 340 138" role="img" aria-label={inWords(members, leader)}>

@@ -1,15 +1,15 @@
-import type { ComponentChildren } from "preact";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { settingRows } from "../../client/wording/settings.ts";
 import { size } from "../../client/wording/text.ts";
 import { type Query, useQuery } from "../hooks.ts";
-import { logHref, useSession } from "../session.ts";
+import { useSession } from "../session.ts";
 import { Fact, Failure, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
-import { Consumers } from "./consumers.tsx";
 import { changesOf } from "./log-actions.tsx";
+import { LogLink, Title } from "./names.tsx";
+import { Readers } from "./readers.tsx";
 import { RecordItem, shownOf } from "./record-item.tsx";
 import { RecordsPane, useRecords } from "./records-pane.tsx";
 
@@ -40,23 +40,18 @@ function FoundLog({ value, error, refetch }: Query<LogDescription> & { readonly 
       </Title>
       <Failure of={error} />
       <Facts of={description} />
-      <RecordsPane {...reading} />
-      {!description.closed && session.allows("append", log.name) && <AppendForm log={log} />}
-      <SnapshotOf log={log} />
-      <Consumers log={log} description={value} />
-      <Forks of={value} />
+      <div class="beside">
+        <RecordsPane {...reading} />
+        <div class="stack side">
+          <Readers of={value} />
+          <Forks of={value} />
+        </div>
+        <div class="stack">
+          {!description.closed && session.allows("append", log.name) && <AppendForm log={log} />}
+          <SnapshotOf log={log} />
+        </div>
+      </div>
     </>
-  );
-}
-
-function Title({ name, children }: { readonly name: string; readonly children?: ComponentChildren }) {
-  return (
-    <div class="row title">
-      <h1 class="grow">
-        <a href="#/logs">Logs</a> / <LogName of={name} />
-      </h1>
-      {children}
-    </div>
   );
 }
 
@@ -68,7 +63,7 @@ function Facts({ of: log }: { readonly of: LogDescription }) {
       {log.earliest > 0 && <Fact name="Trimmed before">{log.earliest.toLocaleString("en")}</Fact>}
       {log.archived > log.earliest && <Fact name="Archived before">{log.archived.toLocaleString("en")}</Fact>}
       <Fact name="Size">{size(log.bytes)}</Fact>
-      <Fact name="Last change">
+      <Fact name="Last write">
         <Time at={log.timestamp} />
       </Fact>
       {settingRows(log).map(([name, text]) => (
@@ -142,9 +137,9 @@ function Forks({ of: log }: { readonly of: LogDescription }) {
     own,
   );
   return (
-    <section aria-labelledby="forks">
+    <section class="card" aria-labelledby="forks">
       <h2 id="forks">Forks</h2>
-      <ul class="card tree">{tree}</ul>
+      <ul class="tree">{tree}</ul>
     </section>
   );
 }
@@ -163,18 +158,4 @@ async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortS
     .describe({ consistency: "local", signal })
     .catch(() => null);
   return [...(above === null ? [] : await sourcesOf(client, above, signal)), source];
-}
-
-/** The name of a log. On a narrow screen it wraps between its parts. */
-function LogName({ of: name }: { readonly of: string }) {
-  const parts = name.split(/(?<=[/._~:-])/);
-  return parts.map((part, at) => [at > 0 && <wbr key={at} />, part]);
-}
-
-export function LogLink({ to: name }: { readonly to: string }) {
-  return (
-    <a href={logHref(name)}>
-      <LogName of={name} />
-    </a>
-  );
 }

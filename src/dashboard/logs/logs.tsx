@@ -1,187 +1,212 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { LogDescription } from "../../client/log-description.ts";
-import type { LogsPage } from "../../client/timberline.ts";
 import { retentionText } from "../../client/wording/settings.ts";
-import { rounded, size } from "../../client/wording/text.ts";
-import { type Query, useQuery } from "../hooks.ts";
+import { count, rounded, size } from "../../client/wording/text.ts";
+import { useQuery } from "../hooks.ts";
 import { logHref, url, useSession } from "../session.ts";
-import { ChangeButton, Check, type Column, Failure, Field, type Fields, Table, Time } from "../widgets.tsx";
+import {
+  ChangeButton,
+  Check,
+  type Column,
+  Fact,
+  Failure,
+  Field,
+  type Fields,
+  Refresh,
+  Table,
+  Time,
+} from "../widgets.tsx";
+import { type Entry, type Listing, listingOf } from "./listing.ts";
 import { RetentionFields, retentionIn } from "./log-actions.tsx";
-import { LogLink, LogView } from "./log-view.tsx";
+import { LogView } from "./log-view.tsx";
+import { LogLink, Title } from "./names.tsx";
 
 export function Logs({ rest: name }: { readonly rest: string }) {
-  return name === "" ? <LogList /> : <LogView name={name} />;
+  return name === "" || name.endsWith("/") ? <Folder name={name} /> : <LogView name={name} />;
 }
 
 /** A search begins when nothing was typed for this long, ms. */
 const typingMs = 200;
-
 const pageSize = 50;
-/** How many logs one answer has, if all logs are needed. */
-const answerSize = 1_000;
+/** How often a folder is listed, ms, if it has at most `polledMax` logs. Each log costs billed rows. */
+const everyMs = 5_000;
+const polledMax = 100;
 
-/** The ways to sort the list, and what a person calls them. */
-const orders = { name: "By name", size: "Largest first", change: "Last changed first" } as const;
+/** The ways to sort the list. The highest rank comes first, and equal ranks keep the order of the names. */
+const ranks = {
+  "By name": ({ log }: Entry) => (log ? 0 : 1),
+  "Largest first": ({ bytes }: Entry) => bytes,
+  "Newest first": ({ timestamp }: Entry) => timestamp,
+};
 
-type Order = keyof typeof orders;
+type Order = keyof typeof ranks;
 
-/** How often a page is asked for, ms: less often if the order needs all logs. Asking wakes no node. */
-const everyMs = { name: 5_000, size: 30_000, change: 30_000 } as const satisfies Record<Order, number>;
+const start = { order: "By name" as Order, search: "", page: 0 };
 
-interface ListPosition {
-  readonly order: Order;
-  /** The prefix of the names; null: the token's prefix. */
-  readonly prefix: string | null;
-  readonly contains: string;
-  /** The cursors of all pages up to the current page. The first page has no cursor. */
-  readonly cursors: readonly string[];
-}
-
-const start: ListPosition = { order: "name", prefix: null, contains: "", cursors: [] };
-
-interface ListedLog extends LogDescription {
-  /** Records a second since the previous answer; null: that answer did not have this log. */
-  readonly rate: number | null;
-}
-
-interface LogsAt extends LogsPage {
-  readonly position: ListPosition;
-  readonly logs: readonly ListedLog[];
-}
-
-/** All logs, a page at a time, found by their names, their size or their last change. */
-function LogList() {
+/** The logs and folders in a folder, with their totals. `""` is all that the token may read. */
+function Folder({ name }: { readonly name: string }) {
   // The browser's history keeps the position, so that Back from a log returns to it.
-  const [position, setPosition] = useState<ListPosition>(history.state ?? start);
-  const { value, error } = useLogs(position);
-  const go = (next: ListPosition): void => {
-    history.replaceState(next, "");
-    setPosition(next);
-  };
+  const [position, setPosition] = useState<typeof start>(history.state ?? start);
+  const { order, search } = position;
+  const [typed, setTyped] = useState(search);
+  const [effort, setEffort] = useState(1);
+  const go = (change: Partial<typeof start>): void => setPosition((now) => ({ ...now, page: 0, ...change }));
+  useEffect(() => history.replaceState(position, ""), [position]);
+  useEffect(() => {
+    if (typed.trim() === search) return;
+    const timer = setTimeout(() => {
+      go({ search: typed.trim() });
+      setEffort(1);
+    }, typingMs);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const query = useListing(name, search, effort);
+  const { value, error } = query;
+  const rows = [...(value?.entries.values() ?? [])].sort((a, b) => ranks[order](b) - ranks[order](a));
+  const pages = Math.ceil(rows.length / pageSize);
+  const page = Math.min(position.page, pages - 1);
+  const shown = rows.slice(page * pageSize, (page + 1) * pageSize);
   return (
     <>
-      <div class="row">
-        <h1 class="grow">Logs</h1>
-        <NewLog prefix={value?.prefix ?? ""} />
-      </div>
-      <Search position={position} prefix={position.prefix ?? value?.prefix ?? ""} go={go} />
+      <Title name={name}>
+        {value && isCostly(value) && <Refresh of={query} />}
+        {value && <NewLog prefix={value.total.name} />}
+      </Title>
+      {value && <Totals of={value.total} />}
+      <search class="row">
+        <input
+          type="search"
+          class="grow"
+          aria-label="Search names"
+          placeholder="Search names"
+          value={typed}
+          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+        />
+        <select
+          aria-label="Order"
+          value={order}
+          onChange={({ currentTarget }) => go({ order: currentTarget.value as Order })}
+        >
+          {Object.keys(ranks).map((title) => (
+            <option key={title}>{title}</option>
+          ))}
+        </select>
+      </search>
       <Failure of={error} />
-      {value && value.logs.length > 0 && <Table columns={columns} rows={value.logs} by="name" />}
-      <div role="status" class="soft">
-        {value?.position === position && value.logs.length === 0 && <NothingFound at={position} />}
-      </div>
-      {value && <Pager at={value} isCurrent={value.position === position} go={go} />}
+      {value?.total.isPartial && (
+        <div class="row notice">
+          <span class="grow">{partialText}</span>
+          <button type="button" disabled={value.effort < effort} onClick={() => setEffort(effort * 4)}>
+            Count more
+          </button>
+        </div>
+      )}
+      {value && pages > 0 && <Table columns={columnsOf(name, value)} rows={shown} by="name" />}
+      {value && pages === 0 && !value.total.isPartial && <NoLogs {...value} />}
+      {pages > 1 && <Pager page={page} pages={pages} onTurn={(page) => go({ page })} />}
     </>
   );
 }
 
-function NothingFound({ at: { prefix, contains, cursors } }: { readonly at: ListPosition }) {
-  if (cursors.length > 0) return <p>There are no more logs.</p>;
-  if (contains || prefix) return <p>No log has such a name.</p>;
+const partialText =
+  "Not all logs are counted and listed. Search for abc* to go straight to names that begin with abc.";
+
+interface Found extends Listing {
+  readonly search: string;
+  readonly effort: number;
+  /** The listing before this one, for the rates. */
+  readonly before: Listing | undefined;
+}
+
+const isCostly = ({ total, search }: Found): boolean => total.logs > polledMax || search !== "";
+
+function useListing(folder: string, search: string, effort: number) {
+  const { client } = useSession();
+  const last = useRef<Listing>(undefined);
+  const filter = search.endsWith("*")
+    ? { prefix: folder + search.slice(0, -1) }
+    : { prefix: folder, contains: search };
+  const ask = async (signal: AbortSignal): Promise<Found> => {
+    const before = last.current;
+    last.current = await listingOf(client, { ...filter, signal }, effort);
+    return { ...last.current, search, effort, before };
+  };
+  return useQuery(ask, `${effort} ${search}`, everyMs, isCostly);
+}
+
+/** A sum, which says so if it is only a lower bound. */
+const sum = ({ isPartial }: Entry, value: number | string): string =>
+  `${isPartial ? "≥ " : ""}${value.toLocaleString("en")}`;
+
+/** The newest write may be in a log that was not counted. */
+const lastWriteOf = ({ isPartial, logs, timestamp }: Entry) =>
+  isPartial || logs === 0 ? "–" : <Time at={timestamp} />;
+
+function Totals({ of: total }: { readonly of: Entry }) {
+  return (
+    <dl class="totals card">
+      <Fact name="Logs">{sum(total, total.logs)}</Fact>
+      <Fact name="Records">{sum(total, total.records)}</Fact>
+      <Fact name="Size">{sum(total, size(total.bytes))}</Fact>
+      <Fact name="Last write">{lastWriteOf(total)}</Fact>
+    </dl>
+  );
+}
+
+function NoLogs({ search, total }: Found) {
+  if (search !== "") return <p class="card empty">No log has such a name.</p>;
   const target = `--url ${url.href.replace(/\/$/, "")}`;
   return (
-    <div class="card stack first">
-      <p>There are no logs yet. This makes one, with a first record:</p>
-      <pre>{`echo 'first light' | npx timberline append hello ${target}`}</pre>
+    <div class="card stack empty">
+      <h2>There are no logs yet.</h2>
+      <p>This makes one, with a first record:</p>
+      <pre>{`echo 'first light' | npx timberline append ${total.name}hello ${target}`}</pre>
     </div>
   );
 }
 
-interface SearchProps {
-  readonly position: ListPosition;
-  readonly prefix: string;
-  readonly go: (position: ListPosition) => void;
-}
-
-function Search({ position, prefix, go }: SearchProps) {
-  const [typed, setTyped] = useState<Partial<ListPosition>>({});
-  useEffect(() => {
-    if (Object.keys(typed).length === 0) return;
-    const timer = setTimeout(() => go({ ...position, ...typed, cursors: [] }), typingMs);
-    return () => clearTimeout(timer);
-  }, [typed]);
-  return (
-    <search class="row">
-      <input
-        type="search"
-        class="grow"
-        aria-label="Logs whose names contain"
-        placeholder="Search names"
-        value={typed.contains ?? position.contains}
-        onInput={({ currentTarget }) => setTyped({ ...typed, contains: currentTarget.value.trim() })}
-      />
-      <input
-        type="search"
-        class="minor"
-        aria-label="Logs whose names begin with"
-        placeholder="Begins with"
-        value={typed.prefix ?? prefix}
-        onInput={({ currentTarget }) => setTyped({ ...typed, prefix: currentTarget.value.trim() })}
-      />
-      <select
-        aria-label="Order"
-        value={position.order}
-        onChange={({ currentTarget }) =>
-          go({ ...position, order: currentTarget.value as Order, cursors: [] })
-        }
-      >
-        {Object.entries(orders).map(([order, name]) => (
-          <option key={order} value={order}>
-            {name}
-          </option>
-        ))}
-      </select>
-    </search>
+function columnsOf(folder: string, { before, at }: Found): readonly Column<Entry>[] {
+  const nameOf = (entry: Entry) => (
+    <span class={entry.log ? "entry" : "entry folder"}>
+      <LogLink to={entry.name} within={folder} />
+      {!entry.log && <span class="tag">{sum(entry, count(entry.logs, "log"))}</span>}
+      {(["fork", "closed", "public"] as const).map(
+        (tag) => entry.log?.[tag] && <span class="tag">{tag}</span>,
+      )}
+    </span>
   );
+  const rateOf = ({ name, appended, isPartial }: Entry): string => {
+    const earlier = before?.entries.get(name);
+    if (!before || !earlier || earlier.isPartial || isPartial) return "–";
+    // This answer may come from a node that is behind.
+    return rounded((Math.max(0, appended - earlier.appended) / (at - before.at)) * 1_000);
+  };
+  return [
+    { title: "Name", class: "head", cell: nameOf },
+    { title: "Keeps", class: "minor soft", cell: ({ log }) => log && retentionText(log.retention) },
+    { title: "Records", class: "number", cell: (entry) => sum(entry, entry.records) },
+    { title: "Per second", class: "number minor", cell: rateOf },
+    { title: "Size", class: "number", cell: (entry) => sum(entry, size(entry.bytes)) },
+    { title: "Last write", class: "number", cell: lastWriteOf },
+  ];
 }
 
-const nameOf = ({ name, fork, closed, public: isPublic }: ListedLog) => (
-  <>
-    <LogLink to={name} />
-    {fork && <span class="tag">fork</span>}
-    {closed && <span class="tag">closed</span>}
-    {isPublic && <span class="tag">public</span>}
-  </>
-);
-
-const columns: readonly Column<ListedLog>[] = [
-  { title: "Name", class: "head", cell: nameOf },
-  {
-    title: "Records",
-    class: "number",
-    cell: ({ earliest, tail }) => (tail - earliest).toLocaleString("en"),
-    unit: ({ earliest, tail }) => (tail - earliest === 1 ? "record" : "records"),
-  },
-  { title: "Per second", class: "number minor", cell: ({ rate }) => rate !== null && rounded(rate) },
-  { title: "Size", class: "number", cell: ({ bytes }) => size(bytes) },
-  { title: "Keeps", class: "minor", cell: ({ retention }) => retentionText(retention) },
-  { title: "Last change", cell: ({ timestamp }) => <Time at={timestamp} /> },
-];
-
-interface PagerProps {
-  readonly at: LogsAt;
-  /** The page that was asked for last has arrived. */
-  readonly isCurrent: boolean;
-  readonly go: (position: ListPosition) => void;
-}
-
-function Pager({ at: { position, cursor }, isCurrent, go }: PagerProps) {
-  const { cursors } = position;
-  if (cursors.length === 0 && cursor === null) return null;
-  const turn = (to: readonly string[]): void => {
-    go({ ...position, cursors: to });
+function Pager({ page, pages, onTurn }: { page: number; pages: number; onTurn: (page: number) => void }) {
+  const turn = (to: number): void => {
+    onTurn(to);
     scrollTo(0, 0);
   };
-  const button = (label: string, to: readonly string[] | null) => (
-    <button type="button" disabled={!isCurrent || to === null} onClick={() => to && turn(to)}>
+  const button = (label: string, to: number) => (
+    <button type="button" disabled={to < 0 || to === pages} onClick={() => turn(to)}>
       {label}
     </button>
   );
   return (
     <nav class="row" aria-label="Pages">
-      {button("Previous", cursors.length === 0 ? null : cursors.slice(0, -1))}
-      {button("Next", cursor === null ? null : [...cursors, cursor])}
-      <span class="soft">Page {cursors.length + 1}</span>
+      {button("Previous", page - 1)}
+      {button("Next", page + 1)}
+      <span class="soft">
+        Page {page + 1} of {pages}
+      </span>
     </nav>
   );
 }
@@ -210,49 +235,4 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     },
   };
   return allows("admin", prefix) ? <ChangeButton change={create} /> : null;
-}
-
-type PageAt = (cursor: string | undefined, limit: number) => Promise<LogsPage>;
-
-/** Polls a page of the list. */
-function useLogs(position: ListPosition): Query<LogsAt> {
-  const { client } = useSession();
-  const before = useRef(new Map<string, { readonly tail: number; readonly at: number }>());
-  const { order, prefix, contains, cursors } = position;
-  const filter = prefix === null ? { contains } : { contains, prefix };
-  const ask = async (signal: AbortSignal): Promise<LogsAt> => {
-    const pageAt: PageAt = (cursor, limit) =>
-      client.logsPage({ ...filter, cursor, limit, consistency: "local", signal });
-    const page =
-      order === "name"
-        ? await pageAt(cursors.at(-1), pageSize)
-        : await sortedPage(pageAt, order, Number(cursors.at(-1) ?? 0));
-    const at = performance.now();
-    const rateOf = ({ name, tail }: LogDescription): number | null => {
-      const last = before.current.get(name);
-      // This answer may come from a node that is behind.
-      return last === undefined ? null : (Math.max(0, tail - last.tail) / (at - last.at)) * 1_000;
-    };
-    const logs = page.logs.map((log) => ({ ...log, rate: rateOf(log) }));
-    before.current = new Map(logs.map(({ name, tail }) => [name, { tail, at }]));
-    return { ...page, logs, position };
-  };
-  return useQuery(ask, position, everyMs[order]);
-}
-
-/**
- * The page that begins at the offset `start` in this order. Its cursor is the offset at which the next page begins. It needs all
- * logs, because the API sorts only by name.
- */
-async function sortedPage(pageAt: PageAt, order: "size" | "change", start: number): Promise<LogsPage> {
-  let page = await pageAt(undefined, answerSize);
-  const logs = [...page.logs];
-  while (page.cursor !== null) {
-    page = await pageAt(page.cursor, answerSize);
-    logs.push(...page.logs);
-  }
-  const rankOf = ({ bytes, timestamp }: LogDescription): number => (order === "size" ? bytes : timestamp);
-  logs.sort((a, b) => rankOf(b) - rankOf(a));
-  const end = start + pageSize;
-  return { ...page, logs: logs.slice(start, end), cursor: end < logs.length ? String(end) : null };
 }

@@ -19,7 +19,7 @@ export function RecordsPane(view: RecordsView) {
   const shown = filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
   const list = useScrolling(records, kind !== "page");
   return (
-    <section aria-labelledby="records">
+    <section class="box pane" aria-labelledby="records">
       <div class="row tools">
         <h2 id="records">Records</h2>
         <State {...view} />
@@ -31,9 +31,9 @@ export function RecordsPane(view: RecordsView) {
           {isLive ? "Pause" : "Follow"}
         </button>
         <Paging {...view} />
-        <span class="soft grow" role="status">
-          {filter !== "" && `${shown.length} of ${count(records.length, "record")}`}
-        </span>
+      </div>
+      <div class="row tools">
+        {" "}
         <input
           type="search"
           aria-label="Show only those of these records that contain"
@@ -41,15 +41,18 @@ export function RecordsPane(view: RecordsView) {
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
+        <span class="soft" role="status">
+          {filter !== "" && `${shown.length} of ${count(records.length, "record")}`}
+        </span>
         <Check label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
         <GoTo {...view} />
       </div>
       <Failure of={error} />
-      <div class="box records" ref={list}>
+      <div class="records" ref={list}>
         {shown.length > 0 ? (
           <ol>
             {shown.map((record) => (
-              <RecordItem key={record.seq} record={record} isOpen={isOpen} />
+              <RecordItem key={record.seq} record={record} isOpen={isOpen} log={view.description.name} />
             ))}
           </ol>
         ) : (

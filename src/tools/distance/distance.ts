@@ -3,7 +3,7 @@
  * regions fail. It lies around the strict runtime, and is never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
-import { isRegion, locations, regions } from "../../routing/regions.ts";
+import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
 import { carry, delayHeader, type Endpoint, network, Path } from "./network.ts";

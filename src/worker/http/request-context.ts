@@ -2,8 +2,8 @@ import type { Context } from "hono";
 import type { Limits } from "../../core/log/metadata.ts";
 import type { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
+import type { GeoLocation } from "../../protocol/platform/regions.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
-import { locationOf } from "../../routing/regions.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./account.ts";
 
@@ -61,4 +61,12 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
 export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<RequestContext> {
   const call = callOf(c, api.world, timeoutMs);
   return { api, call, shard: await firstShardFor(api, call) };
+}
+
+/** Where a request entered the platform; null if that is not known. */
+function locationOf(request: Request): GeoLocation | null {
+  const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;
+  const latitude = Number.parseFloat(cf?.latitude ?? "");
+  const longitude = Number.parseFloat(cf?.longitude ?? "");
+  return Number.isFinite(latitude) && Number.isFinite(longitude) ? { latitude, longitude } : null;
 }

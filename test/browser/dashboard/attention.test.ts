@@ -9,7 +9,7 @@ const browser = useChromium();
 test("a page that nobody uses asks once a minute, and says so until somebody comes back", async () => {
   const { page } = await browser.open("about:blank");
   await page.clock.install();
-  await page.goto(cluster.url);
+  await page.goto(`${cluster.url}/#/cluster`);
   await page.waitForSelector("h1:text('Cluster main')");
   await page.clock.fastForward(idleAfterMs);
   const notice = page.getByText("once a minute");

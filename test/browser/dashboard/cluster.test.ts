@@ -174,6 +174,7 @@ test("if most nodes are lost, the dashboard says why, what to do, and shows what
     await page.getByRole("link", { name: view, exact: true }).click();
     await page.getByRole("heading", { name: view, exact: true }).waitFor();
     await reason.waitFor();
+    await page.getByRole("banner").getByText("Down").waitFor();
   }
   await page.getByRole("link", { name: "lonely" }).click();
   await page.getByText("still here", { exact: true }).waitFor();
@@ -186,6 +187,6 @@ test("if most nodes are lost, the dashboard says why, what to do, and shows what
   await expectSound(seen);
   // After its restart it does not know what is committed. 0 would look as if all records were lost.
   await fetch(`${local.url}/v1/local/nodes/${left}/abort`, { method: "POST" });
-  await page.getByRole("link", { name: "Cluster" }).click();
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await page.getByRole("definition").getByText("not known").waitFor();
 });

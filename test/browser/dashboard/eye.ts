@@ -117,6 +117,8 @@ export function remarks(): string[] {
   ].filter((control) => !isUnseen(control));
   // A link that wraps has a box in each line, and does not cover the text beside it.
   const boxes = controls
+    // The page scrolls below the frame.
+    .filter((control) => scrollY === 0 || control.closest(".frame") === null)
     .flatMap((control) => Array.from(control.getClientRects(), (box) => ({ control, box })))
     .filter(({ control, box }) => control instanceof HTMLElement && !isScrolledAway(control, box));
   const texts = document.createTreeWalker(open, NodeFilter.SHOW_TEXT);

@@ -24,14 +24,14 @@ test("the dashboard asks for a token, says why it is refused, and keeps it only 
 
   await tokenField.fill(token);
   await page.getByRole("button", { name: "Continue" }).click();
-  await page.waitForSelector("h1:text('Cluster main')");
+  await page.getByText("There are no logs yet.").waitFor();
   await page.reload();
   await tokenField.fill(token);
   await page.getByLabel("Keep it until this tab is closed").check();
   await page.getByRole("button", { name: "Continue" }).click();
-  await page.waitForSelector("h1:text('Cluster main')");
+  await page.getByText("There are no logs yet.").waitFor();
   await page.reload();
-  await page.waitForSelector("h1:text('Cluster main')");
+  await page.getByText("There are no logs yet.").waitFor();
 
   await new Timberline({ url: cluster.url, token }).log("a").create();
   await page.goto(`${cluster.url}/#/logs/a`);
@@ -52,6 +52,9 @@ test("the dashboard offers only what the token allows", async () => {
       .fill(await sign({ actions, prefix: "shop/" }, JWT_SECRET, "HS256"));
     await page.getByRole("button", { name: "Continue" }).click();
     await page.getByText("The log has no records now.").waitFor();
+    await page.getByRole("banner").getByText("Serving").waitFor();
+    expect(await page.getByRole("link", { name: "Cluster" }).count()).toBe(0);
+    expect(await page.getByRole("alert").count()).toBe(0);
     const changes = await page.locator("[aria-haspopup=dialog], form.append h2").allTextContents();
     await page.close();
     return changes;

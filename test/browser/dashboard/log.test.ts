@@ -271,9 +271,9 @@ describe("a log is changed after its dialog has said how:", () => {
 
 test("the consumers of a log show how far they are, and are moved", async () => {
   await log.consumer("mailer").write({ position: 200, lease: { holder: "worker-7", ttl_ms: 60_000 } });
-  const row = page.getByRole("row").filter({ hasText: "mailer" });
+  const row = page.getByRole("article", { name: "mailer" });
   await row.getByText("worker-7").waitFor();
-  expect(await row.getByRole("cell").nth(2).textContent()).toBe("50");
+  expect(await row.getByRole("definition").first().textContent()).toBe("50");
   await row.getByRole("button", { name: "Move" }).click();
   await page.getByLabel("Next record").fill("100");
   await page.getByRole("dialog").getByRole("button", { name: "Move" }).click();

@@ -9,7 +9,7 @@ import { expectSound, openView } from "./seen-page.ts";
 const cluster = useCluster();
 const browser = useChromium();
 
-test("the list has the logs a page at a time, with one request for each, and finds them by name, size and last change", async () => {
+test("the dashboard opens on folders and totals, and finds logs by name, size and last write", async () => {
   const client = new Timberline({ url: cluster.url });
   const names = Array.from({ length: 120 }, (_, i) => `many/${String(i).padStart(3, "0")}`);
   await Promise.all(["orders", ...names].map((name) => client.log(name).create()));
@@ -18,7 +18,7 @@ test("the list has the logs a page at a time, with one request for each, and fin
   await log.create({ retention: { records: 1_000 }, public: true });
   await log.close();
 
-  const opened = await openView(browser, cluster.url, "logs");
+  const opened = await openView(browser, cluster.url, "");
   const { page } = opened;
   const asked: string[] = [];
   page.on("request", (request) => asked.push(request.url()));
@@ -27,41 +27,48 @@ test("the list has the logs a page at a time, with one request for each, and fin
   const rows = (count: number) =>
     page.waitForFunction((wanted) => document.querySelectorAll("tbody tr").length === wanted, count);
 
+  await row("many/").getByText("120 logs").waitFor();
+  expect((await page.getByRole("definition").allTextContents()).slice(0, 2)).toEqual(["121", "2"]);
+  await page.getByRole("banner").getByText("Healthy").waitFor();
+  await page.getByRole("link", { name: "many/" }).click();
   await rows(50);
   await turn("Next");
-  await row("many/050").waitFor();
+  await row("050").waitFor();
   await turn("Next");
-  await rows(21);
+  await rows(20);
   expect(await page.getByRole("button", { name: "Next" }).isDisabled()).toBe(true);
   await turn("Previous");
-  await row("many/050").waitFor();
-  await page.getByRole("link", { name: "many/050" }).click();
+  await row("050").waitFor();
+  await page.getByRole("link", { name: "050" }).click();
   await page.getByText("The log has no records now.").waitFor();
   expect(asked.filter((url) => /\/logs\/many/.test(url) && !url.includes("050"))).toEqual([]);
   await page.goBack();
-  await row("many/050").waitFor();
+  await row("050").waitFor();
 
   await client.log("many/077").append({ data: "x".repeat(1_000) });
+  // So many logs are listed only on demand.
+  await turn("Refresh");
   const first = page.locator("tbody tr").first();
   await page.getByLabel("Order").selectOption("Largest first");
-  await first.getByText("many/077").waitFor();
+  await first.getByText("077").waitFor();
   await turn("Next");
   await turn("Next");
-  await rows(21);
+  await rows(20);
   await client.log("many/005").append({ data: "new" });
-  await page.getByLabel("Order").selectOption("Last changed first");
-  await first.getByText("many/005").waitFor();
-  await page.getByLabel("Order").selectOption("By name");
+  await turn("Refresh");
+  await page.getByLabel("Order").selectOption("Newest first");
+  await first.getByText("005").waitFor();
+  await page.getByRole("heading").getByRole("link", { name: "Logs" }).click();
+  await rows(2);
 
-  const search = page.getByLabel("Logs whose names contain");
+  const search = page.getByLabel("Search names");
   await search.fill("ORD");
   await rows(1);
   expect(await row("orders").getByRole("cell").allTextContents()).toMatchObject({
-    ...{ 0: "ordersclosedpublic", 1: "2", 4: "1,000 records" },
+    ...{ 0: "ordersclosedpublic", 1: "1,000 records", 2: "2" },
   });
   await expectSound(opened);
-  await search.fill("11");
-  await page.getByLabel("Logs whose names begin with").fill("many/1");
+  await search.fill("many/11*");
   await rows(10);
   await search.fill("nothing");
   await page.getByText("No log has such a name.").waitFor();
@@ -72,7 +79,7 @@ test("the list has the logs a page at a time, with one request for each, and fin
 test("an empty list shows a command that makes the first log", async () => {
   await using empty = await startTimberline({ nodes: 1 });
   const { page } = await openView(browser, empty.url, "logs");
-  const command = await page.locator(".first pre").innerText();
+  const command = await page.locator(".empty pre").innerText();
   const [, input = "", words = ""] = /^echo '(.+)' \| npx timberline (.+)$/.exec(command) ?? [];
   expect(await new Program(cluster.directory).pipe(`${input}\n`, ...words.split(" "))).toMatchObject({
     code: 0,

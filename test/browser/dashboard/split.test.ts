@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
-import { expectInSight, expectSound, openView } from "./seen-page.ts";
+import { expectInSight, expectSound, openView, sizes } from "./seen-page.ts";
 
 const local = useCluster({
   entryPoint: fileURLToPath(new URL("../../monitoring/worker/worker.ts", import.meta.url)),
@@ -29,4 +29,11 @@ test("a shard is split after a warning, and the dashboard shows how far that is"
   await page.getByText(/step \d of 3/).waitFor({ state: "detached" });
   await expectInSight(page);
   await expectSound(opened);
+  // A phone has no room for the head of a table.
+  await page.setViewportSize(sizes[1]);
+  const labels = await page
+    .locator("tbody tr")
+    .first()
+    .evaluate(({ children }) => Array.from(children, (cell) => getComputedStyle(cell, "::before").content));
+  expect(labels.join()).toMatch(/Shard.*Leader.*State.*Nodes down.*Storage/);
 });

@@ -1,24 +1,86 @@
+import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { idleAfterMs, idlePollMs } from "../../../src/dashboard/intervals.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
 import { expectInSight, expectSound, openView } from "./seen-page.ts";
 
-const cluster = useCluster();
+const cluster = useCluster({ entryPoint: fileURLToPath(new URL("../worker/handlers.ts", import.meta.url)) });
 const browser = useChromium();
 
-test("a webhook that fails is in the verdict, and in the view of the subscriptions", async () => {
+test("a webhook that fails is in the verdict, beside its log, and in the view of the subscriptions", async () => {
   const client = new Timberline({ url: cluster.url });
   await client.subscription("mailer").create({ pattern: "mail/*", webhook: `${cluster.url}/no-webhook` });
   await client.subscription("billing").create({ logs: ["orders"], wakeLog: "wake/pool" });
   await client.log("mail/1").append({ json: 1 });
-  const opened = await openView(browser, cluster.url, "cluster");
+  const opened = await openView(browser, cluster.url, "logs/mail/1");
   const { page } = opened;
-  await page.getByText("The subscription mailer has been failing for").waitFor();
+  await page.getByRole("status").getByText("The subscription mailer has been failing for").waitFor();
+  await page.getByRole("banner").getByText("Needs attention").waitFor();
+  await expect
+    .poll(() => page.getByRole("article").allTextContents())
+    .toEqual([expect.stringContaining("mailerfailingLag1")]);
   await page.getByRole("link", { name: "Subscriptions" }).click();
   await page.getByRole("row", { name: /mailer.*no-webhook failing for/ }).waitFor();
   expect(await page.getByRole("row", { name: "billing" }).textContent()).toContain("active");
   await expectSound(opened);
   await expectInSight(page);
+  await page.close();
+});
+
+test("a handler beside its log is paused, resumed and replayed, and its dead letters are read", async () => {
+  const client = new Timberline({ url: cluster.url });
+  const invoices = async () => (await client.log("invoices").describe()).tail;
+  await client.log("sales/1").append([{ json: 0 }, { json: 5 }]);
+  await expect.poll(invoices).toBe(1);
+  const opened = await openView(browser, cluster.url, "logs/sales/1");
+  const { page } = opened;
+  const card = page.getByRole("article", { name: "Handler invoicing" });
+  const act = async (name: string, from?: string): Promise<void> => {
+    await card.getByRole("button", { name }).click();
+    if (from) await page.getByLabel("From record").fill(from);
+    await page.getByRole("dialog").getByRole("button", { name }).click();
+    await page.getByRole("dialog").waitFor({ state: "detached" });
+  };
+  await card.getByText("The sale has no price").waitFor();
+  await act("Pause");
+  await client.log("sales/1").append([{ json: 6 }, { json: 7 }]);
+  await page.getByRole("button", { name: "Refresh" }).click();
+  await expect.poll(() => card.textContent()).toContain("pausedLag2");
+  await expectSound(opened);
+  await expectInSight(page);
+  await act("Resume");
+  await expect.poll(invoices).toBe(3);
+  await act("Replay", "3");
+  await expect.poll(invoices).toBe(4);
+
+  await page.getByRole("link", { name: "Handlers" }).click();
+  await page.getByRole("heading", { name: "Handlers" }).waitFor();
+  await card.getByRole("link", { name: "1 record" }).click();
+  await page.locator("summary").getByText("The sale has no price").click();
+  await page.getByText("gave up on record 0 of sales/1").waitFor();
+  await page.close();
+});
+
+test("a log that is left open asks nothing that wakes the cluster, until somebody comes back", async () => {
+  const log = new Timberline({ url: cluster.url }).log("sales/2");
+  await log.create();
+  const { page } = await browser.open("about:blank");
+  await page.clock.install();
+  await page.goto(`${cluster.url}/#/logs/sales/2`);
+  await page.getByRole("article").waitFor();
+  await page.clock.fastForward(idleAfterMs);
+  await page.getByText("once a minute").waitFor();
+  await log.append({ json: 1 });
+  const asked: string[] = [];
+  page.on("request", (request) => asked.push(new URL(request.url()).pathname));
+  const times = (end: string) => asked.filter((path) => path.endsWith(end)).length;
+  await expect
+    .poll(() => page.clock.fastForward(idlePollMs / 2).then(() => times("/cluster")), { interval: 150 })
+    .toBeGreaterThan(2);
+  expect(times("/subscriptions")).toBe(0);
+  await page.mouse.move(10, 10);
+  await expect.poll(() => times("/subscriptions")).toBeGreaterThan(0);
   await page.close();
 });

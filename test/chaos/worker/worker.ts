@@ -1,8 +1,8 @@
 import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
-import { locations, type Region } from "../../../src/routing/regions.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";

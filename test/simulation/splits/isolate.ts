@@ -1,6 +1,7 @@
 import type { OutcomeOf } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { Problem } from "../../../src/protocol/http/problem.ts";
+import { locations } from "../../../src/protocol/platform/regions.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
 import { reportingSlow } from "../../../src/protocol/transport/time.ts";
@@ -15,7 +16,6 @@ import {
   newest,
   type RequestContext,
 } from "../../../src/routing/context.ts";
-import { locations } from "../../../src/routing/regions.ts";
 import { shardOf } from "../../../src/routing/shard.ts";
 import type { Found, LogQuery } from "../../../src/routing/shards.ts";
 import type { Call, Nodes } from "../../../src/routing/world.ts";

@@ -1,5 +1,5 @@
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
-import { locations, type Region } from "../../../src/routing/regions.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import type { Call } from "../../../src/routing/world.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { Isolate } from "./isolate.ts";

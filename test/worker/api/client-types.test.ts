@@ -12,6 +12,7 @@ import type { SubscriptionReport, WakeReport } from "../../../src/client/subscri
 import type { Refusal } from "../../../src/core/log/outcome.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { problemBody } from "../../../src/protocol/http/problem.ts";
+import type { Region as ServedRegion } from "../../../src/protocol/platform/regions.ts";
 import type { appendOutput } from "../../../src/protocol/records/schemas.ts";
 import type {
   claimOutput,
@@ -20,7 +21,6 @@ import type {
   subscriptionsOutput,
 } from "../../../src/protocol/subscriptions/output.ts";
 import { refusalProblem } from "../../../src/routing/refusal.ts";
-import type { Region as ServedRegion } from "../../../src/routing/regions.ts";
 import type { configurationOutput } from "../../../src/worker/api/cluster/configuration-output.ts";
 import type { leaderOutput } from "../../../src/worker/api/cluster/leadership.ts";
 import type { membersOutput } from "../../../src/worker/api/cluster/members.ts";

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../../src/core/raft/format.ts";
 import { toIndex } from "../../../../src/core/raft/types.ts";
+import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
-import { regionsWithin } from "../../../../src/routing/regions.ts";
 import { withDispatchers } from "../../../dispatcher/dispatchers.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
 import { Harness, problem } from "../harness.ts";

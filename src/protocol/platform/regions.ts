@@ -61,11 +61,3 @@ export function neighbourOf(region: string): string {
   const far = (other: Region): number => distance(other, locations[region]);
   return regions.toSorted((a, b) => far(a) - far(b))[1] ?? region;
 }
-
-/** Where a request entered the platform; null if that is not known. */
-export function locationOf(request: Request): GeoLocation | null {
-  const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;
-  const latitude = Number.parseFloat(cf?.latitude ?? "");
-  const longitude = Number.parseFloat(cf?.longitude ?? "");
-  return Number.isFinite(latitude) && Number.isFinite(longitude) ? { latitude, longitude } : null;
-}

@@ -1,0 +1,84 @@
+import type { LogDescription } from "../../client/log-description.ts";
+import type { LogsOptions, Timberline } from "../../client/timberline.ts";
+import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
+
+/** A log, or the sum of the logs in a folder. */
+export interface Entry {
+  /** The whole name. A folder's name ends with a slash. */
+  readonly name: string;
+  /** Undefined: it is a folder. */
+  readonly log: LogDescription | undefined;
+  logs: number;
+  records: number;
+  bytes: number;
+  /** The records that were ever appended. */
+  appended: number;
+  /** The last append or change, ms since the epoch. */
+  timestamp: number;
+  /** There may be more logs than were counted. */
+  isPartial: boolean;
+}
+
+export interface Listing {
+  /** The logs and folders, by name and in that order. */
+  readonly entries: ReadonlyMap<string, Entry>;
+  /** The sum of the entries. Its name is the prefix of their names. */
+  readonly total: Entry;
+  /** When it was counted, ms since the epoch. */
+  readonly at: number;
+}
+
+const pageSize = 500;
+/** With an effort of 1: the most requests of a listing, and how many logs of a folder are counted before the rest is skipped. */
+const budget = { requests: 10, logsOfFolder: 1_000 };
+
+/**
+ * Lists the logs and folders below a prefix. With `contains` it lists logs only. The nodes keep no sums, so this reads the logs,
+ * up to `effort` times the budget. It wakes no node.
+ */
+export async function listingOf(
+  client: Pick<Timberline, "logsPage">,
+  filter: LogsOptions,
+  effort: number,
+): Promise<Listing> {
+  const entries = new Map<string, Entry>();
+  const total = emptyEntry("");
+  let cursor: string | undefined;
+  let last: Entry | undefined;
+  for (let left = effort * budget.requests - 1; ; left--) {
+    const page = await client.logsPage({ ...filter, cursor, limit: pageSize, consistency: "local" });
+    for (const log of page.logs) {
+      const folder = filter.contains ? "" : log.name.slice(0, log.name.indexOf("/", page.prefix.length) + 1);
+      last = folder === "" ? emptyEntry(log.name, log) : (entries.get(folder) ?? emptyEntry(folder));
+      entries.set(last.name, last);
+      add(last, log);
+      add(total, log);
+    }
+    cursor = page.cursor ?? undefined;
+    // One huge folder must not hide what comes after it.
+    if (cursor && last && !last.log && (left === 0 || last.logs >= effort * budget.logsOfFolder)) {
+      last.isPartial = total.isPartial = true;
+      cursor = cursorAfter(last.name);
+      last = undefined;
+    }
+    if (cursor && left > 0) continue;
+    total.isPartial ||= cursor !== undefined;
+    return { entries, total: { ...total, name: page.prefix }, at: Date.now() };
+  }
+}
+
+function emptyEntry(name: string, log?: LogDescription): Entry {
+  return { name, log, logs: 0, records: 0, bytes: 0, appended: 0, timestamp: 0, isPartial: false };
+}
+
+function add(sum: Entry, { earliest, tail, bytes, timestamp }: LogDescription): void {
+  sum.logs += 1;
+  sum.records += tail - earliest;
+  sum.bytes += bytes;
+  sum.appended += tail;
+  sum.timestamp = Math.max(sum.timestamp, timestamp);
+}
+
+/** The cursor after the last possible name in a folder. The dashboard may know that format, because it is part of the Worker. */
+const cursorAfter = (folder: string): string =>
+  btoa(`${folder}z`.padEnd(LOG_NAME_LENGTH_MAX, "~")).replaceAll("+", "-").replaceAll("/", "_");
