@@ -17,7 +17,7 @@ Takes the pictures of the dashboard and of the simulation that README and docs s
 It starts a local cluster with the logs of a small shop, builds the site, and needs Chromium at /usr/bin/chromium-headless-shell.`;
 
 const images = fileURLToPath(new URL("../docs/images/", import.meta.url));
-const entryPoint = fileURLToPath(new URL("screenshots/worker.js", import.meta.url));
+const entryPoint = fileURLToPath(new URL("screenshots/worker/worker.ts", import.meta.url));
 
 const watchedMs = 30_000;
 /** A chart takes its colours anew with its next values. */

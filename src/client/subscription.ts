@@ -64,6 +64,8 @@ export interface SubscriptionState {
    * attempts failed, so only new records cause a wake. `create` with the same settings tries again at once.
    */
   readonly status: "active" | "failed" | "stopped";
+  /** Unless it is `active`: why the last attempt failed, such as "The webhook answered 500." */
+  readonly lastError?: string | undefined;
   /** A note for people. */
   readonly description: string | null;
 }

@@ -96,11 +96,15 @@ export class Timberline {
 
   /**
    * The subscriptions that the token may read, sorted by id.
+   * @param options `log`: only the subscriptions of this log
    * @example for (const { id, status } of await client.subscriptions()) console.log(id, status);
    */
-  async subscriptions(options: Signalled = {}): Promise<readonly SubscriptionListed[]> {
+  async subscriptions(
+    options: Signalled & { readonly log?: string } = {},
+  ): Promise<readonly SubscriptionListed[]> {
     type List = { readonly subscriptions: readonly Omit<SubscriptionReport, "streams">[] };
-    return (await this.#connection.ask<List>("GET", subscriptionsPath, options)).subscriptions.map(listedOf);
+    const call = { query: { log: options.log }, signal: options.signal };
+    return (await this.#connection.ask<List>("GET", subscriptionsPath, call)).subscriptions.map(listedOf);
   }
 
   /**

@@ -36,7 +36,7 @@ export function Subscriptions() {
       <Failure of={error} />
       {value?.length === 0 && <p class="card empty">There are no subscriptions.</p>}
       {value !== undefined && value.length > 0 && (
-        <Table columns={[...columns, { title: "State", cell: stateOf }]} rows={value} by="id" />
+        <Table columns={[...columns, { title: "State", cell: stateOf }, lastError]} rows={value} by="id" />
       )}
     </>
   );
@@ -47,3 +47,5 @@ const columns: readonly Column<SubscriptionListed>[] = [
   { title: "Logs", cell: ({ pattern }) => visible(pattern ?? "logs by name") },
   { title: "Wakes", class: "wraps", cell: (one) => visible(wokenBy(one)) },
 ];
+
+const lastError: Column<SubscriptionListed> = { title: "Last error", cell: (one) => one.lastError };

@@ -178,7 +178,7 @@ export class Deliveries {
     await this.#registry.change(subscription.id, (current, now, random) => {
       if (result === "taken") return delivered(current, ref);
       if (result === "done") return finished(current, ref);
-      return failed(current, ref, now, random);
+      return failed(current, ref, now, random, result.error);
     });
   }
 
@@ -238,7 +238,7 @@ async function appendWakeEvent(backend: Backend, subscription: Subscription): Pr
   const { reason } = outcome.refusal;
   if (reason === "stale-producer-epoch" || reason === "batch-trimmed") return "taken";
   console.warn(`the wake stream of the subscription ${id} refuses its event: ${reason}`);
-  return "failed";
+  return { error: `The wake stream refused the event: ${reason}.` };
 }
 
 /** A limit or an overload is a failure of the delivery, which backs off. Any other problem is a failure of the cluster. */

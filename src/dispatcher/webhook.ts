@@ -6,8 +6,11 @@ import { wokenStreams } from "../protocol/subscriptions/view.ts";
 import { inTime } from "../protocol/transport/time.ts";
 import { type SigningKey, signature } from "./keyring.ts";
 
-/** `taken`: the webhook answers later, by the callback. `done`: it has processed everything that was reported. */
-export type DeliveryResult = "taken" | "done" | "failed";
+/**
+ * `taken`: the webhook answers later, by the callback. `done`: it has processed everything that was reported. Tenants can read
+ * `error`, so it never quotes an answer or an exception.
+ */
+export type DeliveryResult = "taken" | "done" | { readonly error: string };
 
 /** How long a webhook may take, ms, even if its lease is longer. */
 const timeoutMsMax = 30_000;
@@ -48,11 +51,11 @@ export async function callWebhook(
       if (response.ok) return (await saysDone(response)) ? "done" : "taken";
       await response.body?.cancel();
       console.warn(`the webhook of the subscription ${id} answered ${response.status}`);
-      return "failed";
+      return { error: `The webhook answered ${response.status}.` };
     });
   } catch (error) {
     console.warn(`the webhook of the subscription ${id} could not be called:`, error);
-    return "failed";
+    return { error: "The webhook did not answer." };
   }
 }
 

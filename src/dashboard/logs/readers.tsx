@@ -7,7 +7,7 @@ import type { SubscriptionState } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { shardsIn } from "../../client/wording/health.ts";
 import { trimmedText } from "../../client/wording/settings.ts";
-import { unhealthyText, wokenBy } from "../../client/wording/subscriptions.ts";
+import { wokenBy } from "../../client/wording/subscriptions.ts";
 import { count, visible } from "../../client/wording/text.ts";
 import { useClusterState, useTroubles } from "../cluster-state.tsx";
 import { HandlerCard } from "../handlers.tsx";
@@ -29,14 +29,14 @@ export function Readers({ of: log }: { readonly of: LogDescription }) {
     log.name,
     everyMs,
   );
-  const woken = useQuery((signal) => wokenFor(client, log, signal), log.name);
+  const woken = useQuery((signal) => wokenFor(client, log.name, signal), log.name);
   const { handlers = [], subscriptions = [], more = 0, tail = 0 } = woken.value ?? {};
   const hasWoken = handlers.length + subscriptions.length > 0;
   // This question wakes the cluster. So it is repeated only after a write, and only for a person who is there.
   const written = status ? shardsIn(status).reduce((sum, shard) => sum + shard.commitIndex, 0) : log.tail;
   useEffect(() => {
-    if (isUserActive && hasWoken) woken.refetch();
-  }, [written, useTroubles(), isUserActive]);
+    if (isUserActive && (hasWoken || woken.error)) woken.refetch();
+  }, [written, useTroubles(), isUserActive, hasWoken]);
   return (
     <>
       <Failure of={woken.error ?? consumers.error} />
@@ -62,12 +62,13 @@ export function Readers({ of: log }: { readonly of: LogDescription }) {
 }
 
 /** Whom a log wakes, as far as the token may know. The tail of this moment is kept, because a later tail would feign a lag. */
-async function wokenFor(client: Timberline, { name: log, tail }: LogDescription, signal: AbortSignal) {
-  const [handlers, listed] = await Promise.all([
+async function wokenFor(client: Timberline, log: string, signal: AbortSignal) {
+  const [handlers, listed, { tail }] = await Promise.all([
     client
       .handlers({ log, signal })
       .catch((error) => (isProblem(error, "forbidden") ? [] : Promise.reject(error))),
     client.subscriptions({ log, signal }),
+    client.log(log).describe({ signal }),
   ]);
   const asked = listed.slice(0, subscriptionsMax).map(({ id }) => client.subscription(id).get({ signal }));
   return { handlers, subscriptions: await Promise.all(asked), more: listed.length - asked.length, tail };
@@ -90,7 +91,7 @@ function SubscriptionCard({ state, log }: CardProps<SubscriptionState>) {
         <Fact name="Lag">{link ? lagOf(log, link.from) : "not linked yet"}</Fact>
         <Fact name="Wakes">{visible(wokenBy(state))}</Fact>
       </dl>
-      {trouble && <p class="state bad">{unhealthyText([trouble])}</p>}
+      {state.lastError && <pre>{state.lastError}</pre>}
     </ReaderCard>
   );
 }

@@ -96,7 +96,7 @@ function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "po
     padding: [8, timeWidth / 2, 0, 0],
     cursor: { y: false, drag: { x: false }, points: { size: 6 }, sync: { key: "rates" } },
     scales: {
-      x: { range: (_, min, max) => spanOf(min, max) },
+      x: { range: ({ data: [times] }) => spanOf(times?.[0], times?.[times.length - 1]) },
       y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
     },
     axes: [
@@ -115,8 +115,8 @@ function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "po
   };
 }
 
-/** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are null. */
-function spanOf(min: number | null, max: number | null): [number, number] {
+/** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are undefined. */
+function spanOf(min?: number, max?: number): [number, number] {
   const end = max ?? Date.now() / 1_000;
   return [Math.min(min ?? end, end - shortestS), end];
 }

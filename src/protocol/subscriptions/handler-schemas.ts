@@ -8,7 +8,7 @@ export const handlersQuery = z.object({
     .describe("Lists the Worker's handlers instead. It needs a token for all logs."),
   log: logName
     .optional()
-    .openapi({ description: "With `type`: the handlers of this log, with the figures of this log alone." }),
+    .openapi({ description: "Only those of this log. Handlers then have the figures of this log alone." }),
 });
 
 export const handlerInput = z

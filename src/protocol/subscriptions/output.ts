@@ -75,6 +75,7 @@ export const subscriptionOutput = z
       .describe(
         "`failed`: the last delivery failed, or the last wake ended without progress, and is tried again. `stopped`: that happened too often, so only new messages wake.",
       ),
+    last_error: z.string().optional().describe("Unless it is `active`: why the last attempt failed."),
     description: z.string().nullable().describe("A note for people."),
   })
   .openapi("Subscription", { example: { ...example, subscription_id: "mailer", streams: [] } });

@@ -93,6 +93,8 @@ export interface Retry {
   readonly since: number;
   /** The earliest time of the next attempt, ms since the epoch. */
   readonly nextAttemptAt: number;
+  /** Why the last delivery failed. Undefined: a wake ended without progress. */
+  readonly error?: string;
 }
 
 export interface WakeRef {

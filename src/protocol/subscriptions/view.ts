@@ -28,6 +28,7 @@ export function subscriptionOf(
     lease_ttl_ms: leaseTtlMs,
     created_at: new Date(createdAt).toISOString(),
     status: isStopped(retry) ? "stopped" : retry === null ? "active" : "failed",
+    ...(retry && { last_error: retry.error ?? "The last wake ended without progress." }),
     description,
   };
 }

@@ -113,10 +113,16 @@ export function finished(subscription: Subscription, ref: WakeRef): Subscription
  * The wake was not delivered. It stays in flight, and its lease lasts until some time after the next attempt. After too many
  * failures the wake is abandoned.
  */
-export function failed(subscription: Subscription, ref: WakeRef, now: number, random: number): Subscription {
+export function failed(
+  subscription: Subscription,
+  ref: WakeRef,
+  now: number,
+  random: number,
+  error?: string,
+): Subscription {
   const wake = wakeNamed(subscription, ref);
   if (wake === null || wake.isDelivered) return subscription;
-  const retry = nextRetry(subscription.retry, "delivery", now, random);
+  const retry = { ...nextRetry(subscription.retry, "delivery", now, random), ...(error && { error }) };
   if (isStopped(retry)) return { ...subscription, retry, wake: null };
   const until = retry.nextAttemptAt + subscription.configuration.leaseTtlMs;
   const lease = wake.lease === null ? null : { ...wake.lease, until };

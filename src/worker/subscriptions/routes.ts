@@ -12,6 +12,7 @@ import {
   streamsInput,
   wakeInput,
 } from "../../protocol/subscriptions/input.ts";
+import { isMatched } from "../../protocol/subscriptions/links.ts";
 import { refusalReply, responseOf } from "../../protocol/subscriptions/operation.ts";
 import {
   ackOutput,
@@ -172,7 +173,11 @@ export const listSubscriptions = control({
     }
     const mayRead = (target: string): boolean => allows(grant, "read", target);
     const all = (await storeOf(c, api).all(grant.prefix)).map((stored) => stored.subscription);
-    const subscriptions = all.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);
+    const ofLog = all.filter(
+      ({ configuration, links }) =>
+        log === undefined || isMatched(configuration, log) || links.some(({ path }) => path === log),
+    );
+    const subscriptions = ofLog.filter((one) => targetsIn(one).every(mayRead)).map(listedOf);
     return c.json({ subscriptions }, 200, { "Cache-Control": "no-store" });
   },
 });

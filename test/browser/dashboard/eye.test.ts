@@ -36,7 +36,7 @@ const places: readonly (readonly [address: string, shows: string, dialogs: reado
   ["logs", "tbody tr", ["New log"]],
   [
     `logs/${encodeURIComponent(longName)}`,
-    "main:has(.tree):has([popovertarget]) .reader [aria-haspopup=dialog]",
+    "main:has(.records li):has(.tree):has([popovertarget]) .reader [aria-haspopup=dialog]",
     ["Move", "Fork", "Fence", "Limit what it keeps", "Make public", "Trim", "Close the log", "Delete"],
   ],
   ["rates", "figure li", []],

@@ -60,7 +60,9 @@ export function remarks(): string[] {
 
   /** A control that stands on a text. */
   function coverOf(element: Element, rect: DOMRect): string | null {
-    const { left, right, top, bottom } = rect;
+    const { left, top, bottom } = rect;
+    // A text with an ellipsis is drawn only up to the edge of its element.
+    const right = Math.min(rect.right, element.getBoundingClientRect().right);
     if (isScrolledAway(element, rect)) return null;
     const cover = boxes.find(
       ({ control, box }) =>

@@ -6,7 +6,7 @@ import { pack } from "../../../src/core/log/packed.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import type { OpenPage } from "../chromium.ts";
 import { useChromium } from "../chromium.ts";
-import { expectSound, openView } from "./seen-page.ts";
+import { expectSound, openView, sizes } from "./seen-page.ts";
 
 const cluster = useCluster({ vars: { ARCHIVE_SEGMENT_BYTES: "1000" } });
 const browser = useChromium();
@@ -116,6 +116,11 @@ describe("the records of a log", () => {
     const belowPx = (list: Element) => list.scrollHeight - list.scrollTop - list.clientHeight;
     expect(await page.locator(".records").evaluate(belowPx)).toBeLessThan(10);
     await expectSound(opened);
+    await page.setViewportSize(sizes[1]);
+    await page.reload();
+    await record(249).waitFor();
+    await page.getByText("As of").waitFor();
+    expect(await page.locator(".records").evaluate(belowPx)).toBeLessThan(10);
   });
 
   test("open, with their headers and their JSON in lines, and are saved byte for byte", async () => {

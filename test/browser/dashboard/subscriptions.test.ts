@@ -13,6 +13,7 @@ test("a webhook that fails is in the verdict, beside its log, and in the view of
   const client = new Timberline({ url: cluster.url });
   await client.subscription("mailer").create({ pattern: "mail/*", webhook: `${cluster.url}/no-webhook` });
   await client.subscription("billing").create({ logs: ["orders"], wakeLog: "wake/pool" });
+  expect(await client.subscriptions({ log: "orders" })).toMatchObject([{ id: "billing" }]);
   await client.log("mail/1").append({ json: 1 });
   const opened = await openView(browser, cluster.url, "logs/mail/1");
   const { page } = opened;
@@ -20,7 +21,7 @@ test("a webhook that fails is in the verdict, beside its log, and in the view of
   await page.getByRole("banner").getByText("Needs attention").waitFor();
   await expect
     .poll(() => page.getByRole("article").allTextContents())
-    .toEqual([expect.stringContaining("mailerfailingLag1")]);
+    .toEqual([expect.stringMatching(/mailerfailingLag1.*The webhook answered 404/)]);
   await page.getByRole("link", { name: "Subscriptions" }).click();
   await page.getByRole("row", { name: /mailer.*no-webhook failing for/ }).waitFor();
   expect(await page.getByRole("row", { name: "billing" }).textContent()).toContain("active");
