@@ -91,7 +91,7 @@ async function takeSimulation(browser: Browser): Promise<void> {
 }
 
 async function open(browser: Browser, url: string): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1_280, height: 760 } });
+  const page = await browser.newPage({ viewport: { width: 1_280, height: 749 } });
   await page.goto(url);
   return page;
 }

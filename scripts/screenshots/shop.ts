@@ -16,9 +16,9 @@ export async function fillShop(client: Timberline): Promise<void> {
   await orders
     .consumer("search-index")
     .write({ position: 11_987, lease: { holder: "indexer-2", ttl_ms: 600_000 } });
-  await orders.fork("orders-trial", { until: 8_000 });
 
   await fill(client.log("payments"), 8_200, (n) => ({ json: { order: 4_000 + n, state: "captured" } }));
+  await client.log("payments").fork("payments-trial", { until: 8_000 });
   await fill(client.log("audit"), 640, (n) => ({ json: { user: 4_821 + (n % 9), did: "changed a price" } }));
   await client.log("sensors/door").create({ retention: { records: 10_000 } });
   await fill(client.log("sensors/door"), 950, (n) => ({ json: { open: n % 2 === 0 } }));
