@@ -83,6 +83,7 @@ class Shop extends Stage {
       .handlers[0];
   }
 
+  health = async () => (await this.subscriptions.serve(new Request("https://d/delays"))).json();
   letters = () => this.records("dead-letters/h");
 }
 
@@ -213,7 +214,6 @@ describe("a bad record", () => {
     ["replay", { log: "o/a", seq: 2 }, [1, 9, 3]],
   ] as const)("can stop its log, which the health shows, until a %s", async (action, more, done) => {
     const shop = new Shop({ onFailure: "stop" });
-    const delays = async () => (await shop.subscriptions.serve(new Request("https://d/delays"))).json();
     await shop.write("o/a", 1, "bad");
     await shop.rest();
     shop.work = () => {};
@@ -221,7 +221,7 @@ describe("a bad record", () => {
     await shop.write("o/b", 9);
     await shop.rest();
     shop.evict();
-    expect(await delays()).toMatchObject({
+    expect(await shop.health()).toMatchObject({
       failing: { count: 1 },
       stopped: { longest: { "handler h": expect.any(Number) } },
     });
@@ -229,7 +229,34 @@ describe("a bad record", () => {
     expect(await shop.report("o/b")).toMatchObject({ status: "active", lag: 0 });
     await shop.change(action, more);
     await shop.rest();
-    expect([shop.done, await delays()]).toMatchObject([done, { stopped: { count: 0 } }]);
+    expect([shop.done, await shop.health()]).toMatchObject([done, { stopped: { count: 0 } }]);
+  });
+});
+
+describe("logs in trouble", () => {
+  it("leave half of the calls to the others", async () => {
+    const shop = new Shop({ maxConcurrency: 2 });
+    for (const log of ["o/a", "o/b"]) await shop.write(log, "bad");
+    await shop.called(2);
+    shop.work = (batch) => hasBad(batch) && hang();
+    await shop.pass(5_000);
+    await shop.write("o/c", 1);
+    await shop.until(() => expect([shop.done, shop.calls.length]).toEqual([[1], 4]));
+  });
+
+  it("are forgotten if they are deleted, also if only a new leader reports that", async () => {
+    const shop = new Shop({ onFailure: "stop", maxRetries: 0 });
+    for (const log of ["o/a", "o/b"]) await shop.write(log, "bad");
+    await shop.rest();
+    for (const [name, count] of [
+      ["o/a", 1],
+      ["o/b", 0],
+    ] as const) {
+      await shop.backend.command({ kind: "delete", name });
+      shop.subscriptions.notify(null);
+      await shop.rest();
+      expect(await shop.health()).toMatchObject({ stopped: { count } });
+    }
   });
 });
 

@@ -163,21 +163,27 @@ export class Scheduler {
     const control = await this.control.read().catch(note);
     if (control?.isPaused === false && this.#needsScan) {
       this.#needsScan = false;
+      const unseen = new Set(this.troubles.keys());
       await inEach(
         () => this.deps.backend.shards,
-        (shard) => this.#scanShard(shard, control).catch(note),
+        (shard) => this.#scanShard(shard, control, unseen).catch(note),
       );
+      // A stopped log that the scan has not seen may have been deleted. Its wake finds that out.
+      if (errors.length === 0) for (const log of unseen) this.#add(log);
     }
     this.#isScanning = false;
     this.#needsScan ||= errors.length > 0;
     this.#scanTrouble = errors.length > 0 ? this.#postponed(this.#scanTrouble, errors[0]) : undefined;
   }
 
-  async #scanShard(shard: number, control: Control): Promise<void> {
+  async #scanShard(shard: number, control: Control, unseen: Set<string>): Promise<void> {
     for await (const page of this.deps.cursors.scan(shard)) {
       for (const { name, log, tail, metadata } of page) {
         const cursor = cursorIn(metadata, log, control);
-        if (cursor?.replays !== control.replays || cursor.position < tail) this.#add(name);
+        if (cursor?.retry?.pause === null) {
+          this.troubles.set(name, cursor.retry);
+          unseen.delete(name);
+        } else if (cursor?.replays !== control.replays || cursor.position < tail) this.#add(name);
       }
       this.#settle();
     }
