@@ -5,6 +5,7 @@ import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
 import { kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printShards } from "./bench/commands/shards.ts";
+import { measureHandlers, printHandlers } from "./bench/handlers.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -23,6 +24,7 @@ changes each of the two, but hardly their ratio.
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies and pauses between distant regions instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
+  --handlers          Measures instead how soon a handler starts, and how fast it works off 100,000 records
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
   --help              Show this
@@ -59,6 +61,7 @@ await runProgram(USAGE, async () => {
       from: { type: "string" },
       trace: { type: "boolean", default: false },
       shards: { type: "string" },
+      handlers: { type: "boolean", default: false },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -73,6 +76,7 @@ await runProgram(USAGE, async () => {
   const choice = choiceOf(values.only);
   warnIfBusy();
   const options = { directory: storageDirectory(values.disk), rounds, seconds };
+  if (values.handlers) return printHandlers(await measureHandlers(options.directory, rounds));
   if (values.check) return printCheck(options, choice.workloads);
   await printComparison({ ...options, ...choice }, values.json);
 });
