@@ -5,6 +5,7 @@ import { readTails } from "./clients/reader.ts";
 import { SessionWriter } from "./clients/session-writer.ts";
 import type { FinalLogs } from "./history.ts";
 import { LiveReader } from "./live-readers/live-reader.ts";
+import { checkCopies } from "./subscribers/copies.ts";
 import { noteAnnouncements, subscribe } from "./subscribers/subscribe.ts";
 import type { Subscription } from "./subscribers/subscription.ts";
 import { runFaults } from "./world/faults.ts";
@@ -36,7 +37,7 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   await closeLogs(scene);
   const logs = await readLogs(scene);
   await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_PATIENCE_MS);
-  await Promise.all(subscriptions.map((one) => settled(one, logs)));
+  await Promise.all([checkCopies(scene, logs), ...subscriptions.map((one) => settled(one, logs))]);
   for (const one of subscriptions) await noteAnnouncements(scene, one);
   await scene.end();
   return logs;

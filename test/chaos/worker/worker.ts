@@ -6,6 +6,7 @@ import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
+import { dispatcher } from "./copier.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
 import { type Network, WORKER } from "./network.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
@@ -32,6 +33,7 @@ export class TimberlineDispatcher extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
     fireByThisClock(ctx.storage);
     super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
+    dispatcher.crash = () => ctx.abort("a crash was asked for");
   }
 
   override fetch(request: Request): Promise<Response> {
