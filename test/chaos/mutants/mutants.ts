@@ -20,7 +20,13 @@ const mutants = [...ownMutants, ...coreMutants.filter(({ name }) => visible.incl
  * found.
  */
 export async function findMutants(seeds: readonly number[], batches: number, only: string): Promise<boolean> {
-  const copy = new MutatedCopy(["package.json", "src", "dist/dashboard", "test/chaos/worker"]);
+  const copy = new MutatedCopy([
+    "package.json",
+    "src",
+    "dist/dashboard",
+    "test/chaos/worker",
+    "test/simulation/world",
+  ]);
   const entryPoint = join(copy.directory, "test/chaos/worker/worker.ts");
   let areFound = true;
   try {
