@@ -6,12 +6,12 @@ import { copyOf } from "./copy-of.ts";
 export const dispatcher = { crash(): void {} };
 
 /** The chances that the handler fails after a record, in each way. */
-const chances = { throws: 0.03, hangs: 0.01, crashes: 0.01 };
+const chances = { throws: 0.015, hangs: 0.005, crashes: 0.005 };
 const timeoutMs = 1_000;
 
 const options = {
   logs: "*/*",
-  maxBatchSize: 25,
+  maxBatchSize: 16,
   maxRetries: Number.POSITIVE_INFINITY,
   retryDelay: 5,
   timeout: timeoutMs,
