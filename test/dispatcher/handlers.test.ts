@@ -103,12 +103,14 @@ describe("a handler", () => {
 
   it("finds all of many logs after the dispatcher has lost its storage", async () => {
     const shop = new Shop({ maxConcurrency: 32 });
-    for (let at = 0; at < 1_010; at += 1) await shop.appendSilently(`o/${at}`);
+    // These fill most of the first page of names.
+    for (let at = 0; at < 950; at += 1) await shop.backend.command(createCommand(`o/0/${at}`));
+    for (let at = 0; at < 110; at += 1) await shop.appendSilently(`o/${at}`);
     shop.storage.clear();
     shop.evict();
-    expect(await shop.report()).toMatchObject({ lag: 1_010, logs: { length: 100 } });
+    expect(await shop.report()).toMatchObject({ lag: 110, logs: { length: 100 } });
     await shop.rest();
-    expect([shop.calls.length, new Set(shop.calls.map(({ log }) => log)).size]).toEqual([1_010, 1_010]);
+    expect([shop.calls.length, new Set(shop.calls.map(({ log }) => log)).size]).toEqual([110, 110]);
   });
 
   it("has one call for each log, up to its limit, and a slow log holds up no other", async () => {
