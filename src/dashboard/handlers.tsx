@@ -70,6 +70,7 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
           )}
         </Fact>
       </dl>
+      {logs.length === 0 && logsComplete && <p>No log matches yet.</p>}
       {behind.map((one) => (
         <p key={one.name}>
           <LogLink to={one.name} /> is {count(one.lag, "record")} behind.

@@ -35,7 +35,7 @@ export const misuse = (message: string) => new Failure(`${message}\n${helpAdvice
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   unreachable: "Check the address, or start a cluster on this machine with `timberline dev`.",
   unauthorized: "Set TIMBERLINE_TOKEN, or keep a token with `timberline context add`.",
-  "log-not-found": "`timberline logs ls` shows the logs that there are.",
+  "log-not-found": "`timberline logs ls` lists the logs, and `timberline logs create` makes an empty one.",
   "unexpected-answer": "Check the address, and its path if it has one.",
   "log-gone": "Its name is free again once they are deleted too. Until then, choose another name.",
   "content-type-mismatch":

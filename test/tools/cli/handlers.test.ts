@@ -39,6 +39,7 @@ afterAll(async () => {
 });
 
 test("a Worker's handler writes each invoice once: through a crash, a restore and a replay", async () => {
+  expect(await shop.run("handlers", "ls")).toContain("no log matches yet");
   const orders = shop.client.log("orders/eu");
   await orders.append([{ json: { price: 1 } }, { json: "broken" }, { json: { price: 2 } }]);
   await shop.crash();
@@ -48,7 +49,7 @@ test("a Worker's handler writes each invoice once: through a crash, a restore an
   expect(await orders.consumers().next()).toMatchObject({ done: true });
   await shop.run("handlers", "pause", "invoicing");
   await orders.append({ json: { price: 3 } });
-  expect(await shop.run("handlers", "ls")).toMatch(/invoicing.+paused.+1.+1.+does not fit the schema/);
+  expect(await shop.run("handlers", "ls")).toMatch(/invoicing\s+\S+\s+paused.+1.+1.+does not fit the schema/);
   expect(await shop.run("handlers", "get", "invoicing")).toMatch(/orders\/eu.+active.+3.+1/);
   await shop.run("backup", join(directory, "shop.backup"));
 

@@ -77,11 +77,14 @@ const errorText = (error: HandlerError | null): string =>
 
 const lagOf = ({ lag, logsComplete }: HandlerState): string => `${lag}${logsComplete ? "" : " or more"}`;
 
+const patternOf = ({ pattern, logs, logsComplete }: HandlerState): string =>
+  logs.length === 0 && logsComplete ? `${pattern} (no log matches yet)` : pattern;
+
 function listText(all: readonly HandlerState[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
   const rows = all.map((one) => [
     one.name,
-    one.pattern,
+    patternOf(one),
     one.status,
     lagOf(one),
     one.deadLetters,
@@ -91,10 +94,10 @@ function listText(all: readonly HandlerState[]): string {
 }
 
 function stateText(state: HandlerState): string {
-  const { name, pattern, status, deadLetters, deadLetterLog, logs } = state;
+  const { name, status, deadLetters, deadLetterLog, logs } = state;
   const facts = {
     handler: name,
-    logs: pattern,
+    logs: patternOf(state),
     state: status,
     lag: lagOf(state),
     "dead letters": `${deadLetters} in ${deadLetterLog}`,
