@@ -9,5 +9,5 @@ export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
 
-/** With `{ plan: "free" }` you see whether your project fits the free plan. */
-export default strictWorker(worker.default, { plan: "paid" });
+/** Keep the plan the same as `PLAN` in wrangler.toml. Each start begins a new day of the free plan. */
+export default strictWorker(worker.default, { plan: "free" });
