@@ -1,4 +1,4 @@
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import type { ConsumerState } from "../../client/consumer.ts";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
@@ -19,6 +19,8 @@ import { type Change, ChangeButton, Fact, Failure, Field, ReaderCard, Refresh, T
 const everyMs = 5_000;
 /** The most subscriptions beside a log. Each takes a request. */
 const subscriptionsMax = 10;
+/** How often handlers and subscriptions are asked for after a change of the log. The question itself may write (decision 32). */
+const refetchesMax = 4;
 
 /** The handlers, subscriptions and consumers of a log, and how far they are. */
 export function Readers({ of: log }: { readonly of: LogDescription }) {
@@ -34,9 +36,11 @@ export function Readers({ of: log }: { readonly of: LogDescription }) {
   const hasWoken = handlers.length + subscriptions.length > 0;
   // This question wakes the cluster. So it is repeated only after a write, and only for a person who is there.
   const written = status ? shardsIn(status).reduce((sum, shard) => sum + shard.commitIndex, 0) : log.tail;
+  const causes = [log.tail, log.timestamp, useTroubles(), isUserActive, hasWoken];
+  const budget = useMemo(() => ({ left: refetchesMax }), causes);
   useEffect(() => {
-    if (isUserActive && (hasWoken || woken.error)) woken.refetch();
-  }, [written, useTroubles(), isUserActive, hasWoken]);
+    if (isUserActive && (hasWoken || woken.error) && budget.left-- > 0) woken.refetch();
+  }, [written, budget]);
   return (
     <>
       <Failure of={woken.error ?? consumers.error} />

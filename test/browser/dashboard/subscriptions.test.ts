@@ -65,23 +65,33 @@ test("a handler beside its log is paused, resumed and replayed, and its dead let
 });
 
 test("a log that is left open asks nothing that wakes the cluster, until somebody comes back", async () => {
-  const log = new Timberline({ url: cluster.url }).log("sales/2");
-  await log.create();
+  const client = new Timberline({ url: cluster.url });
+  await client.log("sales/2").create();
   const { page } = await browser.open("about:blank");
   await page.clock.install();
   await page.goto(`${cluster.url}/#/logs/sales/2`);
   await page.getByRole("article").waitFor();
   await page.clock.fastForward(idleAfterMs);
   await page.getByText("once a minute").waitFor();
-  await log.append({ json: 1 });
-  const asked: string[] = [];
-  page.on("request", (request) => asked.push(new URL(request.url()).pathname));
-  const times = (end: string) => asked.filter((path) => path.endsWith(end)).length;
-  await expect
-    .poll(() => page.clock.fastForward(idlePollMs / 2).then(() => times("/cluster")), { interval: 150 })
-    .toBeGreaterThan(2);
-  expect(times("/subscriptions")).toBe(0);
+  let asked = 0;
+  let statuses = 0;
+  page.on("request", (request) => (asked += Number(request.url().includes("/subscriptions"))));
+  page.on("requestfinished", (request) => (statuses += Number(/\/cluster(\?|$)/.test(request.url()))));
+  // A jump of the clock ends a request in flight, which then comes again. So the page may need some rounds to become quiet.
+  const askedAfterWrite = async (log: string, stepMs: number): Promise<number> => {
+    asked = 0;
+    await client.log(log).append({ json: 1 });
+    statuses = 0;
+    await expect
+      .poll(() => page.clock.fastForward(stepMs).then(() => statuses), { interval: 150 })
+      .toBeGreaterThan(2);
+    return asked;
+  };
+  await expect.poll(() => askedAfterWrite("sales/2", idlePollMs / 6), { timeout: 60_000 }).toBe(0);
   await page.mouse.move(10, 10);
-  await expect.poll(() => times("/subscriptions")).toBeGreaterThan(0);
+  await expect.poll(() => asked).toBeGreaterThan(0);
+  // Between regions the question itself may write. So writes elsewhere must not keep the page asking.
+  const askedInUse = () => page.keyboard.press("Shift").then(() => askedAfterWrite("elsewhere", 5_000));
+  await expect.poll(askedInUse, { timeout: 60_000 }).toBe(0);
   await page.close();
 });
