@@ -3,6 +3,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { decode, type LogRecord } from "../client/codec.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import { declarations } from "../protocol/subscriptions/declarations.ts";
+import { outages } from "./outages.ts";
 
 /** Which records a handler gets, and what happens if it fails. */
 export interface HandlerOptions<Json = unknown> {
@@ -96,6 +97,7 @@ export function handle<Json = unknown, Bindings = Cloudflare.Env>(
     retryDelayMs: whole("retryDelay in ms", toMs(options.retryDelay ?? "1s"), 1, 3_600_000),
     timeoutMs: whole("timeout in ms", toMs(options.timeout ?? "1m"), 1, 600_000),
     onFailure,
+    outages,
     async run(batch) {
       const records = (await decode(schema, batch.records)) as HandlerRecord<Json>[];
       return run({ ...batch, records }, env as Bindings);

@@ -2,6 +2,7 @@ import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { Timberline } from "../client/timberline.ts";
 import { everything } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
+import { countOutage } from "./outages.ts";
 import { wholeApp } from "./timberline.ts";
 
 /**
@@ -11,6 +12,7 @@ import { wholeApp } from "./timberline.ts";
 export const client: Timberline = new Timberline({
   url: "https://timberline",
   fetch: (url, init) => serveOwn(new Request(url, init), ownEnv as unknown as Env),
+  onAttempt: countOutage,
 });
 
 /** Answers a request, and gives it all permissions. */

@@ -23,6 +23,7 @@ class Shop extends Stage {
   /** The values of the calls that have returned. */
   readonly done: unknown[] = [];
   work: Work;
+  outages = 0;
 
   constructor(options: Partial<Declaration> = {}, work = refuseBad) {
     super();
@@ -44,7 +45,7 @@ class Shop extends Stage {
       timeoutMs: 60_000,
     };
     const usual = { name: "h", pattern: "o/*", from: 0, onFailure: "dead-letter", ...limits, run } as const;
-    this.handlers = options === null ? [] : [{ ...usual, ...options }];
+    this.handlers = options === null ? [] : [{ ...usual, outages: () => this.outages, ...options }];
     this.evict();
   }
 
@@ -187,6 +188,29 @@ describe("a bad record", () => {
     expect([shop.calls.length, await shop.letters()]).toMatchObject([2, [{ seq: 0, record: null }]]);
   });
 
+  it("gets a new letter in a replay only if its last one was trimmed", async () => {
+    const shop = new Shop({ maxRetries: 0 });
+    await shop.write("o/a", "bad");
+    await shop.rest();
+    for (const before of [0, 1, 1, 2]) {
+      await shop.backend.command({ kind: "trim", name: "dead-letters/h", before });
+      await shop.change("replay");
+      await shop.rest();
+      expect(await shop.report()).toMatchObject({ lag: 0, dead_letters: 1 });
+    }
+  });
+
+  it("waits while its letter is refused, and the report says why", async () => {
+    const shop = new Shop({ maxRetries: 0 });
+    await shop.backend.command(createCommand("dead-letters/h", { closed: true }));
+    await shop.write("o/a", "bad");
+    await shop.until(async () => expect(await shop.health()).toMatchObject({ failing: { count: 1 } }));
+    expect((await shop.report())?.last_error?.message).toMatch(/refuses a dead letter: log-closed/);
+    await shop.backend.command({ kind: "delete", name: "dead-letters/h" });
+    await shop.rest();
+    expect(await shop.letters()).toHaveLength(1);
+  });
+
   it("is found if it hangs, and its calls get the signal", async () => {
     const shop = new Shop({ timeoutMs: 5, maxRetries: 0 }, (batch) => hasBad(batch) && hang());
     await shop.write("o/a", 1, "bad", 3);
@@ -232,6 +256,58 @@ describe("a bad record", () => {
     await shop.change(action, more);
     await shop.rest();
     expect([shop.done, await shop.health()]).toMatchObject([done, { stopped: { count: 0 } }]);
+  });
+});
+
+describe("a failure of the cluster", () => {
+  it.each([
+    ["throws", () => Promise.reject(new Error("storage-full"))],
+    ["hangs", hang],
+  ])("counts against no record, if the handler %s because of it", async (_, fail) => {
+    const shop = new Shop({ maxRetries: 0, timeoutMs: 5 }, () => {
+      if (shop.outages === 5) return;
+      shop.outages += 1;
+      return fail();
+    });
+    await shop.write("o/a", 1, 2);
+    await shop.rest();
+    expect([shop.done, await shop.letters()]).toEqual([[1, 2], []]);
+  });
+
+  it("causes a pause also in a busy log, and no record that comes meanwhile is left behind", async () => {
+    const shop = new Shop({}, async () => {
+      const { length } = shop.calls;
+      if (length <= 2) await shop.write("o/a", length + 1);
+      if (length === 1) shop.backend.mishaps.push("no-leader");
+    });
+    await shop.write("o/a", 1);
+    const pauseEnd = shop.now + 1_000;
+    // The clock stands still until the pause has begun, or has been skipped.
+    await shop.until(() =>
+      expect(shop.done.length > 1 || shop.storage.get("handler h")?.includes('"due":[],"troubles":[[')).toBe(
+        true,
+      ),
+    );
+    await shop.rest();
+    expect(shop.done).toEqual([1, 1, 2, 3]);
+    expect(shop.calls[1]?.at).toBeGreaterThanOrEqual(pauseEnd);
+  });
+
+  it("leaves no record behind if a resume takes effect after its dispatcher is gone", async () => {
+    const shop = new Shop();
+    await shop.change("pause");
+    await shop.write("o/a", 1);
+    const late = Promise.withResolvers<void>();
+    shop.backend.mishaps.push(() => late.promise);
+    const resumed = shop.change("resume");
+    shop.evict();
+    await shop.rest();
+    late.resolve();
+    await resumed;
+    shop.evict();
+    expect(await shop.report()).toMatchObject({ status: "active" });
+    await shop.rest();
+    expect(shop.done).toEqual([1]);
   });
 });
 

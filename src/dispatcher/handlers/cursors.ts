@@ -36,6 +36,8 @@ export interface Cursor {
 export interface Trouble {
   readonly since: number;
   readonly pause: { readonly until: number; readonly ms: number } | null;
+  /** A failure of the cluster, which no cursor has. */
+  readonly error?: { readonly message: string; readonly at: number };
 }
 
 export const blankCursor: Cursor = { position: 0, replays: 0, singlyUntil: 0, retry: null, lastError: null };

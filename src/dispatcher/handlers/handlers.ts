@@ -144,7 +144,8 @@ function logReportOf(
   const { name, log, start, earliest, tail, metadata } = ends;
   const cursor = cursorIn(metadata, log, control);
   const position = cursor?.replays === control.replays ? cursor.position : Math.max(start, earliest);
-  const lastError = cursor?.lastError ? { log: name, ...cursor.lastError } : null;
+  const error = trouble?.error ?? cursor?.lastError;
+  const lastError = error ? { log: name, seq: position, ...error } : null;
   const status = position < tail ? statusOf(cursor?.retry ?? trouble) : "active";
   return { name, position, lag: tail - position, status, last_error: lastError };
 }

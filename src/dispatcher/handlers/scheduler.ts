@@ -4,7 +4,7 @@ import { backoffMs } from "../../protocol/subscriptions/wake-transitions.ts";
 import { inEach } from "../../routing/context.ts";
 import { ControlEntry } from "./control.ts";
 import { type Control, cursorIn, type Trouble } from "./cursors.ts";
-import { HandlerWake, suspectCrashes, type WakeDeps } from "./wake.ts";
+import { HandlerWake, messageOf, suspectCrashes, type WakeDeps } from "./wake.ts";
 
 /** While work is in flight, an alarm comes this often, ms. It starts a lost object again, and renews the budget of subrequests. */
 const guardMs = 2_000;
@@ -96,7 +96,8 @@ export class Scheduler {
   }
 
   #add(log: string): void {
-    if (this.#waits(this.troubles.get(log))) return;
+    // A wake follows the pause anyway. But a wake in flight may end the trouble, and has not seen this change.
+    if (this.#waits(this.troubles.get(log)) && !this.#running.has(log)) return;
     if (this.#due.size < dueMax || this.troubles.has(log)) this.#due.add(log);
     else this.#needsScan = true;
   }
@@ -131,7 +132,11 @@ export class Scheduler {
     };
     const result = await new HandlerWake(this.deps, log, control, crashes)
       .deliver(noteCall)
-      .catch((error: unknown) => this.#postponed(this.troubles.get(log), error));
+      .catch((error: unknown) => {
+        // No cursor has this pause, so an append during the wake would cut it short.
+        this.#due.delete(log);
+        return this.#postponed(this.troubles.get(log), error);
+      });
     if (isSuspect) this.deps.suspect.isRunning = false;
     this.#running.delete(log);
     this.#calls.delete(log);
@@ -146,7 +151,11 @@ export class Scheduler {
     console.error(`the handler ${handler.name} must wait:`, error);
     const since = last?.since ?? host.now();
     const ms = backoffMs(1, host.now() - since, host.random());
-    return { since, pause: { until: host.now() + ms, ms } };
+    return {
+      since,
+      pause: { until: host.now() + ms, ms },
+      error: { message: messageOf(error), at: host.now() },
+    };
   }
 
   #mayScan(): boolean {
@@ -215,7 +224,9 @@ export class Scheduler {
 
   #save(): void {
     const fits = Math.max(this.#due.size, this.troubles.size) <= hintedMax;
-    const isWhole = fits && !this.#needsScan && !this.#isScanning && this.#changesInFlight === 0;
+    // A pause drops notifications, and the late write of a resume can end it unseen.
+    const mayChange = this.#changesInFlight > 0 || this.control.known?.isPaused;
+    const isWhole = fits && !this.#needsScan && !this.#isScanning && !mayChange;
     const due = isWhole ? [...this.#running, ...this.#due] : [];
     const troubles = [...this.troubles].slice(0, hintedMax);
     const hint = JSON.stringify({

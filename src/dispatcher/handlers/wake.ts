@@ -2,6 +2,7 @@ import { encodeBase64Url } from "hono/utils/encode";
 import { JSON_TYPE } from "../../core/log/decide-append.ts";
 import { RECORD_BYTES_MAX } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
+import type { Refusal } from "../../core/log/outcome.ts";
 import { encodeRecords } from "../../core/log/records.ts";
 import { appendCommand, createCommand, isIncomplete, plainSettings } from "../../core/log/state.ts";
 import { pageBytes } from "../../protocol/records/page-body.ts";
@@ -24,6 +25,8 @@ const crashesMax = 6;
 const crashMessage = "The object was reset during each call, maybe for lack of memory or processor time.";
 
 const utf8 = { encoder: new TextEncoder(), decoder: new TextDecoder() };
+
+export const messageOf = (error: unknown): string => String(error).slice(0, messageLengthMax).toWellFormed();
 
 export interface WakeDeps {
   readonly handler: Declaration;
@@ -53,7 +56,7 @@ export class HandlerWake {
   }
 
   /**
-   * Throws the problems of `Router`. `noteCall` writes that a call is about to begin. The read of the batch then waits until that
+   * Throws if the cluster fails. `noteCall` writes that a call is about to begin. The read of the batch then waits until that
    * is durable, so even a handler that never yields can't undo it.
    */
   async deliver(noteCall: () => void): Promise<WakeResult> {
@@ -94,7 +97,8 @@ export class HandlerWake {
       return this.#giveUp(this.#failed(cursor, message, 0), page);
     }
     if (page.next === page.from) return cursor;
-    const { maxBatchSize, maxRetries } = this.#deps.handler;
+    const { maxBatchSize, maxRetries, outages } = this.#deps.handler;
+    const outagesBefore = outages();
     const isCause = this.#crashes >= crashesMax;
     const attempts = (cursor.retry?.attempts ?? 0) + (isCause ? this.#crashes : 1);
     const message = isCause ? crashMessage : await this.#call(page, attempts);
@@ -104,6 +108,9 @@ export class HandlerWake {
     if (message === null) return { ...cursor, position: page.next, singlyUntil, retry: null };
     // The failure of a batch counts against none of its records.
     const counted = page.next - page.from === 1 ? attempts : 0;
+    // The error can't tell the cause: the handler may wrap it, or its time may end while the client still tries.
+    if (counted > 0 && outages() > outagesBefore)
+      throw new Error(`The cluster was unavailable or full during the call. ${message}`);
     const failed = this.#failed({ ...cursor, singlyUntil }, message, counted);
     return counted > maxRetries ? this.#giveUp(failed, page) : failed;
   }
@@ -129,7 +136,7 @@ export class HandlerWake {
       return null;
     } catch (error) {
       console.error(`the handler ${name} has failed at record ${page.from} of ${this.#log}:`, error);
-      return String(error).slice(0, messageLengthMax).toWellFormed();
+      return messageOf(error);
     } finally {
       stopTimer();
     }
@@ -194,12 +201,23 @@ export async function readPage(backend: Backend, name: string, from: PageStart, 
   return page.kind === "page" && !isIncomplete(page) ? page : null;
 }
 
-/** Appends a dead letter exactly once. An append alone would not create the log again after an operator has deleted it. */
+/** Appends a dead letter, unless the log has it. A trimmed letter does not count, or a replay would skip its record silently. */
 async function appendLetter(backend: Backend, log: string, id: string, value: Uint8Array): Promise<void> {
-  await backend.command(createCommand(log, { settings: { ...plainSettings, contentType: JSON_TYPE } }));
+  const refused = ({ reason }: Refusal) => new Error(`${log} refuses a dead letter: ${reason}`);
+  // An append alone would not create the log again after an operator has deleted it.
+  const created = await backend.command(
+    createCommand(log, { settings: { ...plainSettings, contentType: JSON_TYPE } }),
+  );
+  if (created.kind === "refused") throw refused(created.refusal);
+  const { start, earliest } = created.state;
   const records = encodeRecords([{ format: "json", headers: [], value }]);
-  const terms = { producer: { id, epoch: 0, seq: 0 }, contentType: JSON_TYPE };
-  const outcome = await backend.command(appendCommand(log, { count: 1, records }, terms));
-  if (outcome.kind === "refused" && outcome.refusal.reason !== "batch-trimmed")
-    throw new Error(`${log} refuses a dead letter: ${outcome.refusal.reason}`);
+  for (let seq = 0; ; seq += 1) {
+    const terms = { producer: { id, epoch: 0, seq }, contentType: JSON_TYPE };
+    const outcome = await backend.command(appendCommand(log, { count: 1, records }, terms));
+    if (outcome.kind === "refused" && outcome.refusal.reason !== "batch-trimmed")
+      throw refused(outcome.refusal);
+    // A letter without a position is trimmed or archived. It is surely there only if nothing was trimmed.
+    if (outcome.kind === "refused" ? earliest === start : !outcome.duplicate || outcome.start >= earliest)
+      return;
+  }
 }

@@ -14,6 +14,8 @@ export interface Declaration {
   readonly timeoutMs: number;
   readonly onFailure: "dead-letter" | "stop";
   run(batch: WireBatch): Promise<unknown>;
+  /** Grows whenever the cluster can't serve a request of the Worker's own client. */
+  outages(): number;
 }
 
 /** A batch whose records are as the HTTP API gives them, but with ids. */
