@@ -69,6 +69,7 @@ export class Machine implements Host {
   #node: Node | null = null;
   #instance = 0;
   #downUntil = 0;
+  #oldInstanceIsStarted = false;
   /** The checks of this step's answers. They wait until the oracle knows what the step has committed. */
   readonly #checks: (() => void)[] = [];
 
@@ -177,6 +178,7 @@ export class Machine implements Host {
   supersede(overlapMs: number): void {
     if (this.#node === null || this.disk.unit > this.disk.durableUnit) return;
     this.#world.say(() => `${this.name} begins another instance`);
+    this.#oldInstanceIsStarted = this.isStarted;
     this.#haunting.begin(this.#node, this.#instance, overlapMs, null);
     this.#forget();
   }
@@ -213,6 +215,7 @@ export class Machine implements Host {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
         if (this.#haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
+        if (!["failure", "bootstrap", "joined"].includes(answer.kind)) this.#checkStarted("gives an answer");
         this.#checks.push(() => check(answer, readable));
         this.#leave(() => {
           this.#wire.oracle.left(this, answer);
@@ -350,9 +353,17 @@ export class Machine implements Host {
   }
 
   #letOut(messages: readonly Message[], effect: () => void): void {
-    if (messages.some(({ type }) => type !== "Faulty"))
-      this.#checks.push(() => require(this.isStarted, "uninitialized", () => `${this.name} sends a message`));
+    if (messages.some(({ type }) => type !== "Faulty")) this.#checkStarted("sends a message");
     this.#leave(effect);
+  }
+
+  /** Each instance is judged by its own state: an old one can't know of damage that the new one has found. */
+  #checkStarted(deed: string): void {
+    const isOld = this.#haunting.isActive;
+    this.#checks.push(() =>
+      require(isOld ? this.#oldInstanceIsStarted : this.isStarted, "uninitialized", () =>
+        `${this.name} ${deed}`),
+    );
   }
 
   /** Runs a later step, unless the instance that is at work is gone by then. */

@@ -60,7 +60,6 @@ export class Oracle {
     const { last = 0 } = this.#ledgers.get(machine.shard) ?? {};
     return (answer, readable) => {
       if (answer.kind === "failure" || answer.kind === "bootstrap" || answer.kind === "joined") return;
-      require(machine.isStarted, "uninitialized", () => `${machine.name} gives an answer`);
       const ledger = this.#ledgerOf(machine);
       checkAnswer(machine.name, request, answer, readable, ledger);
       if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
