@@ -10,6 +10,7 @@ import {
 } from "../../protocol/auth/grant.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
+import { DEAD_LETTERS, declarations } from "../../protocol/subscriptions/declarations.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
@@ -32,14 +33,24 @@ export async function authorize(
 
 /**
  * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`,
- * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query, `forbidden`.
+ * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query or a reserved prefix, `forbidden`.
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
+  assertApartFromDeadLetters(grant);
   if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
   c.set("tenant", grant.prefix);
   c.set("limits", grant.limits);
   return grant;
+}
+
+/** Dead letters hold records of all tenants. Nobody may get them by choosing `dead-letters` as a user name. */
+function assertApartFromDeadLetters({ prefix }: Grant): void {
+  if (prefix === "" || declarations.length === 0 || !DEAD_LETTERS.startsWith(prefix)) return;
+  throw new Problem(
+    "forbidden",
+    `The prefix "${prefix}" is reserved: it covers the logs in ${DEAD_LETTERS}.`,
+  );
 }
 
 async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
