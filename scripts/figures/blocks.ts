@@ -21,14 +21,14 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   pauses,
   throughput,
   processor,
+  handlers,
   memory,
 };
 
 const DISTANT = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const how = `not at Cloudflare: times ${DISTANT}, rates without distances and ${figures.throughput.storage}`;
-  const conditions = measuredText(how, figures.three, figures.throughput);
+  const conditions = measuredText(`not at Cloudflare, ${DISTANT}`, figures.three);
   return [
     picture("./docs/images"),
     headlines(figures).join("\n"),
@@ -41,20 +41,16 @@ const picture = (folder: string): string => `<picture>
   <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
 </picture>`;
 
-function headlines({ three, throughput }: Figures): readonly string[] {
+function headlines({ three }: Figures): readonly string[] {
   const { append = [] } = three.rows;
   const range = (key: "measured" | "limit"): string => {
     const times = append.flatMap((row) => row[key] ?? []);
     return `${Math.min(...times).toFixed(0)} to ${msText(Math.max(...times))}`;
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
-  const rates = (by: "timberline" | "naive") =>
-    (["append-1", "append-64"] as const).map((workload) => rate(resultIn(throughput, workload, by)));
-  const [one, many] = rates("timberline");
   return [
     `With nodes in North America and Europe, an append took **${range("measured")}** at best, of which the network alone needs ${range("limit")}.`,
     `When a region was lost, the longest wait was **${wait("new")}** for a new request, and ${wait("open")} on an open connection.`,
-    `One local shard took ${one} appends a second from one writer, and ${many} from 64 (one plain Durable Object: ${rates("naive").join(" and ")}).`,
   ];
 }
 
@@ -114,6 +110,21 @@ function processor({ processor: part }: Figures): readonly string[] {
   return [table(["workload", "yardstick", "goal", "measured"], rows), comparedText(part)];
 }
 
+function handlers({ handlers: part }: Figures): readonly string[] {
+  const rows = part.backlog.map(({ batchSize, handler, reader }) => [
+    ...[batchSize, handler, reader].map(rounded),
+    `${((100 * handler) / reader).toFixed(0)} %`,
+  ]);
+  return [
+    `A handler started ${msText(part.startMs.median)} after its record's append at the median. It worked off 100,000 small records in 100 logs at these rates:`,
+    table(
+      ["records in a batch or page", "handler, records a second", "a client that only reads", "ratio"],
+      rows,
+    ),
+    measuredText("without distances and with storage in memory", part),
+  ];
+}
+
 function memory({ memory: part }: Figures): readonly string[] {
   const sizes = part.samples
     .filter((sample) => sample.records === SETTLED_RECORDS || sample === part.samples.at(-1))
@@ -130,5 +141,7 @@ function comparedText(part: WithConditions<Comparison>): string {
 }
 
 /** Runs differ too much for a third digit. */
+const rounded = (value: number): string => value.toLocaleString("en", { maximumSignificantDigits: 2 });
+
 const rate = (result: Result | undefined): string =>
-  result?.medians.recordsPerSecond.toLocaleString("en", { maximumSignificantDigits: 2 }) ?? "–";
+  result ? rounded(result.medians.recordsPerSecond) : "–";

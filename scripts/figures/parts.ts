@@ -1,5 +1,6 @@
 import { type Choice, withYardsticks } from "../bench/choice.ts";
 import { compare } from "../bench/compare.ts";
+import { measureHandlers } from "../bench/handlers.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
 import { setups } from "../bench/regions/cluster.ts";
@@ -16,6 +17,7 @@ export const parts = {
   throughput: (rounds: number) =>
     compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
   processor: (rounds: number) => compared(withYardsticks([...goals.keys()]), "in memory", rounds),
+  handlers: (rounds: number) => measureHandlers(storageDirectory(false), rounds),
   memory: async () => ({ samples: await measureMemory() }),
 };
 
