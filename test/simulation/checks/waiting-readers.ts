@@ -81,16 +81,27 @@ export class WaitingReaders {
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
-    this.#until(() => append.answer !== null);
+    let isSuspected = false;
+    const until = (isDone: () => boolean): void =>
+      this.#until(() => {
+        isSuspected ||= followers.some(({ status }) => status?.role === "pre-candidate");
+        return isDone();
+      });
+    until(() => append.answer !== null);
     const outcome = append.answer?.kind === "outcome" ? append.answer.outcome : null;
     if (outcome?.kind !== "appended") return false;
     const late = isEarly
       ? []
       : followers.map((machine) => this.#read(machine, { at: "seq", seq: outcome.start }));
     const readers = [...early, ...late];
-    this.#until(() => readers.every(({ answer }) => answer !== null));
+    until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
-    for (const reader of readers) this.#judge(reader, record, append.at, isEarly ? toldBound : askedBound);
+    const { network, disk, options } = this.#ground.world.plan;
+    const { trips, syncs } = isEarly ? toldBound : askedBound;
+    // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader briefly (decision 31).
+    const ignoredMs = isSuspected && options.pingMs < 2 * network.latencyMsMax ? 2 * options.pingMs : 0;
+    const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
+    for (const reader of readers) this.#judge(reader, record, append.at, boundMs);
     return true;
   }
 
@@ -126,11 +137,9 @@ export class WaitingReaders {
     return heard;
   }
 
-  #judge({ answer, at }: Heard, record: number, acknowledgedAt: number, { trips, syncs }: Bound): void {
-    const { network, disk } = this.#ground.world.plan;
+  #judge({ answer, at }: Heard, record: number, acknowledgedAt: number, boundMs: number): void {
     const result = answer?.kind === "result" ? answer.result : null;
     const records = result?.kind === "page" ? recordsIn(result.batches, result.from, result.next) : [];
-    const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax;
     const isRight = records[0] === record && at - acknowledgedAt <= boundMs;
     require(isRight, "readers that wait hear soon", () =>
       `${at - acknowledgedAt} ms after record ${record} was acknowledged, a reader got ${records}; bound ${boundMs} ms`);
