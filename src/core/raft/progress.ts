@@ -91,8 +91,12 @@ export function createProgress(nextIndex: Index, now: number): Progress {
 export function settledProgress(lastIndex: Index, round: number, now: number): Progress {
   return {
     ...createProgress(toIndex(lastIndex + 1), now),
-    ...{ mode: "replicate", matchIndex: lastIndex, sentCommit: lastIndex },
-    ...{ sentRound: round, ackedRound: round, asleepRound: round },
+    mode: "replicate",
+    matchIndex: lastIndex,
+    sentCommit: lastIndex,
+    sentRound: round,
+    ackedRound: round,
+    asleepRound: round,
   };
 }
 

@@ -286,6 +286,13 @@ function reject(state: State, message: AppendEntries): void {
   const hintTerm = termAt(state, hintIndex) ?? 0;
   state.effects.messages.push({
     type: "AppendEntriesRejected",
-    ...{ from, to, term, round, prevIndex, hintIndex, hintTerm, commitIndex },
+    from,
+    to,
+    term,
+    round,
+    prevIndex,
+    hintIndex,
+    hintTerm,
+    commitIndex,
   });
 }

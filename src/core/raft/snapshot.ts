@@ -67,9 +67,15 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const chunk = {
     type: "InstallSnapshot",
-    ...{ from: state.id, to, term: state.currentTerm },
+    from: state.id,
+    to,
+    term: state.currentTerm,
     configurationIndex: state.configurationIndex,
-    ...{ prevIndex: toIndex(nextIndex - 1), lastIndex, lastTerm, snapshotIndex, entries },
+    prevIndex: toIndex(nextIndex - 1),
+    lastIndex,
+    lastTerm,
+    snapshotIndex,
+    entries,
   } as const;
   effects.messages.push({ ...chunk, checksum: chunkChecksum(chunk) });
   progress.nextIndex = toIndex(lastIndex + 1);
@@ -86,7 +92,11 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
   const { id: from, currentTerm: term, commitIndex, effects } = state;
   effects.messages.push({
     type: "InstallSnapshotResponse",
-    ...{ from, to: message.from, term, prevIndex, commitIndex },
+    from,
+    to: message.from,
+    term,
+    prevIndex,
+    commitIndex,
   });
 }
 
