@@ -145,7 +145,7 @@ export interface ClusterMember {
   readonly uncommittedBytes?: number | undefined;
   /** The size of its database. */
   readonly storageBytes?: number | undefined;
-  /** At this size of its database, the shard takes no more records and logs. */
+  /** At this size of its database, its leader takes no more records and logs. */
   readonly storageLimitBytes?: number | undefined;
   /** About how many of its bytes are trimmed or deleted, and will be removed soon. */
   readonly storageObsoleteBytes?: number | undefined;

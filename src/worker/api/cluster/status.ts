@@ -204,7 +204,7 @@ export const memberFacts = {
   storage_bytes: fact(z.int(), "The size of its database.", ({ own }) => own?.measures?.storageBytes),
   storage_limit_bytes: fact(
     z.int(),
-    "At this size of its database, the shard takes no more records and logs.",
+    "At this size of its database, its leader takes no more records and logs.",
     ({ own }) => own?.measures?.storageLimitBytes,
   ),
   storage_obsolete_bytes: fact(
