@@ -97,8 +97,8 @@ test("only two files take objects from the bindings, so that no call leaves the 
   ]);
 });
 
-test("the client takes only types from the server, so a browser loads none of its code", () => {
+test("the client shares two small rules with the server, and a browser loads no other code of it", () => {
   const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
   const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
-  expect([...foreign]).toEqual(["core/soft-invariant.ts"]);
+  expect([...foreign].sort()).toEqual(["core/soft-invariant.ts", "protocol/transport/settling.ts"]);
 });

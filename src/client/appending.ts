@@ -1,4 +1,4 @@
-import { type Call, type Connection, type History, logPath, type Query } from "./connection.ts";
+import { type Call, type Connection, logPath, type Query } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import type { Signalled } from "./options.ts";
 
@@ -126,23 +126,24 @@ export interface ProducerBatch {
  */
 export class ProducerPool {
   /** The producers without an append in flight, each with the number of its next batch. */
-  #free: Omit<ProducerBatch, "epoch">[] = [];
+  #free: ProducerBatch[] = [];
 
-  async run<T>(append: (batch: ProducerBatch, history: History) => Promise<T>): Promise<T> {
-    const { id, seq } = this.#free.pop() ?? { id: randomId(), seq: 0 };
-    const history = { isUncertain: false };
+  async run<T>(append: (batch: ProducerBatch) => Promise<T>): Promise<T> {
+    const batch = this.#free.pop() ?? { id: randomId(), epoch: 0, seq: 0 };
     try {
-      const result = await append({ id, epoch: 0, seq }, history);
-      this.#free.push({ id, seq: seq + 1 });
+      const result = await append(batch);
+      this.#free.push({ ...batch, seq: batch.seq + 1 });
       return result;
     } catch (error) {
-      if (seq > 0 && isProblem(error, "producer-sequence-gap")) {
+      if (batch.seq > 0 && isProblem(error, "producer-sequence-gap")) {
         // The log has forgotten its producers: it was deleted and created again.
         this.#free = [];
         return this.run(append);
       }
-      // If this batch may have been stored, its number is not used again: the log would treat the next batch as a retry.
-      if (!history.isUncertain) this.#free.push({ id, seq });
+      // A number that has left the client is never used for other records, whatever the answer was.
+      // Suppose that a proxy sent this batch twice, and the second copy is stored after the refusal of the
+      // first. The log would take the next batch for a retry, and acknowledge it without storing it.
+      this.#free.push({ id: batch.id, epoch: batch.epoch + 1, seq: 0 });
       throw error;
     }
   }

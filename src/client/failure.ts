@@ -1,3 +1,4 @@
+import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
 import { whenAborted, within } from "./pause.ts";
 
@@ -155,13 +156,9 @@ export function leavesOpen({ kind }: Pick<Problem, "kind">): boolean {
   return kind === "outcome-unknown" || kind === "internal";
 }
 
-/**
- * Whether this refusal also settles earlier attempts that got no answer. If one of them had been stored, the log would have
- * recognized the batch. They also can't be stored later, because a log only grows.
- */
+/** Whether an error is also the outcome of earlier attempts that got no answer. */
 export function isConclusive(error: unknown): boolean {
-  if (isProblem(error, "sequence-mismatch")) return error.problem.tail > error.problem.expectedSeq;
-  return isProblem(error, "log-closed", "batch-trimmed") || isUnfit(error);
+  return error instanceof TimberlineError && settlesEarlierAttempts(error.problem.kind, error.problem);
 }
 
 /** Whether the records are at fault: no attempt to append them succeeds. */

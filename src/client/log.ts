@@ -17,7 +17,7 @@ import {
   type SnapshotInput,
   type WireSnapshot,
 } from "./codec.ts";
-import { type Connection, type History, logPath } from "./connection.ts";
+import { type Connection, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
 import { snakeCased } from "./errors.ts";
@@ -71,8 +71,8 @@ export class Log<In = unknown, Out = In> {
     options: AppendOptions = {},
   ): Promise<Appended> {
     const batch = await encodeBatch(this.#schema, Array.isArray(records) ? records : [records]);
-    const send = (producer: ProducerBatch, history?: History): Promise<Appended> =>
-      appendBatch(this.#connection, this.name, batch, producer, { ...options, history });
+    const send = (producer: ProducerBatch): Promise<Appended> =>
+      appendBatch(this.#connection, this.name, batch, producer, options);
     const { id } = options;
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }

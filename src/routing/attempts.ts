@@ -3,7 +3,7 @@ import type { Command } from "../core/log/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimit, describeLimit } from "../protocol/transport/account-limit.ts";
-import type { Answer, Failure, FailureReason } from "../protocol/transport/requests.ts";
+import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { Call, World } from "./world.ts";
 
 /** The pause between attempts grows by this much with each one, ms. It must stay short for as long as an election takes. */
@@ -109,18 +109,6 @@ export class Attempts {
     return Math.min(leftMs, waitMs + Math.max((leftMs - waitMs) / 2, attemptMsMin));
   }
 
-  /**
-   * Whether an earlier attempt may have happened in spite of this refusal. A producer's epoch is checked before the leader looks
-   * for a duplicate batch. And the change that overtook a command may have come after the command's first attempt. So may the split
-   * that moved its log.
-   */
-  isInconclusive(answer: Answer): boolean {
-    if (!this.#mayHaveHappened || answer.kind !== "outcome" || answer.outcome.kind !== "refused")
-      return false;
-    const { reason } = answer.outcome.refusal;
-    return reason === "stale-producer-epoch" || reason === "overtaken" || reason === "moved";
-  }
-
   /** Notes why the last attempt failed. */
   note(reason: FailureReason, limit: AccountLimit | undefined): void {
     this.#limit ??= limit;
@@ -167,12 +155,14 @@ export class Attempts {
 }
 
 /**
- * Whether a command that may have happened can be sent again: two attempts must have the same effect as one, and a refusal of the
- * second attempt must also be true of the first. Other commands may come in between. A second delete would delete a log that was
- * created since. A second append without a producer would append twice. A second write with a condition would be refused because
- * of the first write. A second move or release of a consumer would be refused if another client has leased it since. Creating,
- * trimming, closing, fencing, leasing and restoring can be repeated: the caller has no answer yet, and still wants this state. If
- * its client has given up and something newer has happened, the leader refuses the command (`isOvertaken`).
+ * Whether a command that may have happened can be sent again. Two attempts must have the same effect as
+ * one, although other commands may come in between. A second delete would delete a log that was created
+ * since. A second append without a producer would append twice. A second write with a condition would be
+ * refused because of the first write, so it could only end as `outcome-unknown`.
+ *
+ * Creating, trimming, closing, fencing, leasing and restoring can be repeated: the caller has no answer
+ * yet, and still wants this state. If its client has given up and something newer has happened, the leader
+ * refuses the command (`isOvertaken`).
  */
 export function canRepeat(command: Command): boolean {
   switch (command.kind) {

@@ -1,7 +1,8 @@
+import type { AppendCommand, Command } from "../core/log/types.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import { nullIfProblem } from "../protocol/http/problem.ts";
+import { nullIfProblem, Problem } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
-import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
+import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -12,6 +13,7 @@ import type {
   SplitRequest,
   TransferRequest,
 } from "../protocol/transport/requests.ts";
+import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
@@ -50,8 +52,30 @@ export class LeaderCall<R extends LeaderRequest> {
     this.#beganAt = call.beganAt ?? state.world.now();
   }
 
-  /** Which node, for a write. It loops only because a node did not serve the request as the leader. Throws as `Router.toLeader`. */
+  /**
+   * Returns the leader's answer, or throws as `Router.toLeader`. Every result passes through here, so none
+   * can say that nothing happened while an attempt is still in doubt.
+   */
   async send(): Promise<DoneAnswer<R>> {
+    const attempts = this.#attempts;
+    try {
+      const answer = await this.#untilAnswered();
+      if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
+    } catch (error) {
+      if (!attempts.mayHaveHappened || !(error instanceof Problem)) throw error;
+    }
+    throw attempts.problem();
+  }
+
+  /** Whether an answer also holds for the copies of the request that got none. */
+  #coversAllCopies(answer: Answer): boolean {
+    // Only the instance that has this window runs any copy, and it gives all of them the same answer.
+    if (this.#identity?.window !== undefined && !mayRunAgain(answer)) return true;
+    return isHarmless(this.#request) || isSettled(answer);
+  }
+
+  /** Which node, for a write. It loops only because a node did not serve the request as the leader. */
+  async #untilAnswered(): Promise<DoneAnswer<R>> {
     const [calls, attempts] = [this.#calls, this.#attempts];
     const { hints, world } = calls.state;
     if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
@@ -65,7 +89,6 @@ export class LeaderCall<R extends LeaderRequest> {
       else {
         const { window }: Answer = answer;
         hints.answered(calls.present, target, window, world.now());
-        if (attempts.isInconclusive(answer)) throw attempts.problem();
         return answer;
       }
     }
@@ -99,7 +122,7 @@ export class LeaderCall<R extends LeaderRequest> {
     if (reason === "unknown-window") {
       hints.named(calls.present, failure.leader);
       // The instance that could tell whether an earlier copy has run is gone.
-      if (attempts.mayHaveHappened) throw attempts.problem();
+      if (attempts.mayHaveHappened && !mayRepeat(request)) throw attempts.problem();
       this.#identity = { id: crypto.randomUUID() };
       return this.#firstTarget();
     }
@@ -126,15 +149,15 @@ export class LeaderCall<R extends LeaderRequest> {
   }
 
   /**
-   * The follower through which an append is faster (decision 32), at most once. That follower may hang, so the append must be one that
-   * can be sent again. Without a producer it needs a window. If there is none, it learns one for the next append.
+   * The follower through which an append is faster (decision 32), at most once. That follower may hang, and
+   * pass its copy on much later. An append that `needsWindow` and has none goes straight to the leader, and
+   * learns one for the next append.
    */
   #takeShortcut(target: Target): NodeAddress | null {
     const request: LeaderRequest = this.#request;
-    const isAppend = request.kind === "command" && request.command.kind === "append";
+    if (request.kind !== "command" || request.command.kind !== "append") return null;
     const { location } = this.#calls.call;
-    if (!isAppend || location === null || this.#identity !== null || !this.#isKnownLeader(target))
-      return null;
+    if (location === null || this.#identity !== null || !this.#isKnownLeader(target)) return null;
     const { silent, hints, world } = this.#calls.state;
     const { members } = this.#calls.present;
     const leader = target.node;
@@ -144,9 +167,13 @@ export class LeaderCall<R extends LeaderRequest> {
     const [best] = followers.toSorted((a, b) => through(a) - through(b));
     const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
     if (members.length > 3 || best === undefined || !(through(best) < direct)) return null;
-    const window = this.#isRepeatable ? null : hints.window(this.#calls.present, world.now());
-    this.#identity = { id: crypto.randomUUID(), ...(window !== null && { window }) };
-    return this.#isRepeatable ? best : null;
+    this.#identity = { id: crypto.randomUUID() };
+    if (!needsWindow(request.command)) return best;
+    const window = hints.window(this.#calls.present, world.now());
+    // A window says nothing about a copy that has already left without it.
+    if (window === null || this.#attempts.mayHaveHappened) return null;
+    this.#identity = { ...this.#identity, window };
+    return best;
   }
 
   /** Asks a follower, and counts the call as lost as soon as it is slow. */
@@ -230,4 +257,28 @@ function mayRepeat(request: LeaderRequest): boolean {
   if (request.kind === "commands") return request.commands.every(canRepeat);
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
+}
+
+/**
+ * Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a
+ * producer it would be stored twice. With a condition it could succeed after the other copy was refused.
+ */
+function needsWindow({ producer, expectedSeq, fencingToken }: AppendCommand): boolean {
+  return producer === null || expectedSeq !== null || fencingToken !== null;
+}
+
+/** Whether no caller relies on a refusal of the request. A renewal, for one, is only part of a read. */
+function isHarmless(request: LeaderRequest): boolean {
+  if (request.kind === "members") return mayRepeat(request);
+  if (request.kind !== "command") return false;
+  const command: Command = request.command;
+  return command.kind === "renew" || (command.kind === "create" && command.isDryRun === true);
+}
+
+/** Whether an answer is a success, or a refusal that settles earlier attempts. */
+function isSettled(answer: Answer): boolean {
+  if (answer.kind === "outcomes") return answer.answers.every(isSettled);
+  if (answer.kind !== "outcome") return !("reason" in answer);
+  const { outcome } = answer;
+  return outcome.kind !== "refused" || settlesEarlierAttempts(outcome.refusal.reason, outcome.refusal);
 }

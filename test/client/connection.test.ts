@@ -157,6 +157,17 @@ describe("an append", () => {
   });
 });
 
+it("the number of a refused append is not used for other records", async () => {
+  const refused = Response.json(
+    { type: "/problems/sequence-mismatch", expected_seq: 1, tail: 0 },
+    { status: 412 },
+  );
+  const { log, requests } = clientOf([refused, Response.json(appended)]);
+  await expect(log.append({ json: 1 }, { expectedSeq: 1 })).rejects.toThrow("sequence-mismatch");
+  await log.append({ json: 2 });
+  expect(new Set(requests.map(({ headers }) => numberIn(headers))).size).toBe(2);
+});
+
 describe("an append without an answer", () => {
   it("that was aborted keeps its number, even if the reason looks like a refusal", async () => {
     const controller = new AbortController();
@@ -167,7 +178,7 @@ describe("an append without an answer", () => {
     });
     await expect(log.append({ json: 1 }, { signal })).rejects.toBe(refusal);
     await log.append({ json: 2 });
-    const [first, second] = requests.map(({ headers }) => headers.get("Producer-Id"));
+    const [first, second] = requests.map(({ headers }) => numberIn(headers));
     expect(second).not.toBe(first);
   });
 
@@ -359,3 +370,6 @@ describe("a request", () => {
     expect(asked).toEqual([null, "9", "12"]);
   });
 });
+
+const numberIn = (headers: Headers): string =>
+  ["Id", "Epoch", "Seq"].map((part) => headers.get(`Producer-${part}`)).join();

@@ -47,3 +47,21 @@ test("the release of a lease is not called refused because the next holder was f
   expect((await lease("first", 0)).json.type).toBe("/problems/outcome-unknown");
   expect(await lease("first", 0)).toMatchObject(problem(409, "lease-held"));
 });
+
+test.each([
+  ["trim", "POST", "trim", { before: 2 }],
+  ["snapshot", "PUT", "snapshot?before=2", { count: 2 }],
+])(
+  "a %s beyond the tail is not called refused while an attempt is in doubt",
+  async (kind, method, to, body) => {
+    const send = () => nodes.isolate().sendJson(method, `${path}/${to}`, body);
+    loseAnswer(kind, async () => {});
+    expect((await send()).json.type).toBe("/problems/outcome-unknown");
+    expect(await send()).toMatchObject(problem(416, "beyond-tail"));
+  },
+);
+
+test("a close that took effect is not called refused because the log was deleted before its retry", async () => {
+  loseAnswer("close", () => nodes.isolate().send("DELETE", path));
+  expect((await post("close", {})).json.type).toBe("/problems/outcome-unknown");
+});

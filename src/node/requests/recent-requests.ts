@@ -1,4 +1,5 @@
 import type { Term } from "../../core/raft/types.ts";
+import { mayRunAgain } from "../../protocol/transport/answers.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
@@ -86,16 +87,6 @@ export class RecentRequests {
       else requests.set(id, kept);
     });
   }
-}
-
-/** Whether nothing has happened, and the caller may try again. After `overtaken` it does that if it had a wrong clock. */
-function mayRunAgain(answer: Answer): boolean {
-  if (answer.kind === "failure") return answer.reason !== "outcome-unknown";
-  return (
-    answer.kind === "outcome" &&
-    answer.outcome.kind === "refused" &&
-    answer.outcome.refusal.reason === "overtaken"
-  );
 }
 
 const isStored = (answer: Answer): boolean =>

@@ -242,13 +242,13 @@ export const problemTable = {
     status: 400,
     title: "The request is not valid",
     description:
-      "A path segment, query parameter or header is malformed, unknown or missing, or contradicts another one. `detail` says which, and `errors` may list each fault. Nothing happened.",
+      "A path segment, query parameter or header is malformed, unknown or missing, or contradicts another one. Or the body was cut off. `detail` says which, and `errors` may list each fault. Nothing happened.",
   },
   "invalid-body": {
     status: 400,
     title: "The body is not valid",
     description:
-      "The body is empty, cut off, not UTF-8, not JSON, or not of the documented shape. If known, `errors` says what is wrong and where, and `record` is the position of the faulty record in the batch. Nothing was written.",
+      "The body is empty, not UTF-8, not JSON, or not of the documented shape. If known, `errors` says what is wrong and where, and `record` is the position of the faulty record in the batch. Nothing was written.",
   },
   unauthorized: {
     status: 401,

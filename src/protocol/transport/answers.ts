@@ -124,3 +124,16 @@ export interface FoundPage {
   readonly page: Page;
   readonly index: number;
 }
+
+/**
+ * Whether a leader forgets this answer to a command with an id, so that another copy can run. Nothing has
+ * happened, and the caller may try again. After `overtaken` it does that if it had a wrong clock.
+ */
+export function mayRunAgain(answer: Answer): boolean {
+  if (answer.kind === "failure") return answer.reason !== "outcome-unknown";
+  return (
+    answer.kind === "outcome" &&
+    answer.outcome.kind === "refused" &&
+    answer.outcome.refusal.reason === "overtaken"
+  );
+}

@@ -14,7 +14,7 @@ const smallChunksMax = 4_096;
 
 /**
  * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
- * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-body` if it was cut off.
+ * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-request` if it was cut off.
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
   const encoding = request.headers.get("Content-Encoding");
@@ -54,7 +54,7 @@ async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint
 
 /**
  * Gives the chunks of a body to `take`. Throws the problems `too-large` and
- * `invalid-body`, and leaves the rest of the body unread.
+ * `invalid-request`, and leaves the rest of the body unread.
  */
 async function readChunks(
   request: Request,
@@ -71,7 +71,7 @@ async function readChunks(
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
       if (chunks > smallChunksMax + bytes / chunkBytesMin)
-        throw new Problem("invalid-body", "The body comes in too many small chunks. Send larger ones.");
+        throw new Problem("invalid-request", "The body comes in too many small chunks. Send larger ones.");
       take(value);
     }
   } finally {
@@ -93,8 +93,9 @@ function tooLarge(bytesMax: number): Problem {
   return new Problem("too-large", detail, { members: { bytes_max: bytesMax } });
 }
 
+/** Not `invalid-body`, which says that no attempt can succeed: an earlier one may have arrived whole. */
 function cutOff(cause?: unknown): Problem {
-  return new Problem("invalid-body", "The body was cut off.", { cause });
+  return new Problem("invalid-request", "The body was cut off.", { cause });
 }
 
 /** How much of an unwanted body is read and dropped, bytes. */

@@ -64,7 +64,7 @@ describe.each(routes)("$method $path refuses a body that is", ({ method, path, v
     ])
       expect(await send(text, headers)).toMatchObject(problem(415, "unsupported-media-type"));
     for (const length of ["1", "1000"])
-      expect(await send(text, { "Content-Length": length })).toMatchObject(problem(400, "invalid-body"));
+      expect(await send(text, { "Content-Length": length })).toMatchObject(problem(400, "invalid-request"));
   });
 
   test("late", async () => {

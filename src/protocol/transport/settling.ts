@@ -1,0 +1,73 @@
+/**
+ * The one rule for every layer that repeats or hedges a write (decision 35).
+ *
+ * A refusal describes the log as it is now, but an earlier attempt may have been stored already, or may
+ * still be on its way. Suppose that it expects position 1 and the log is empty. The second attempt is
+ * refused, another writer appends, and then the first attempt arrives and succeeds. So a refusal settles
+ * an earlier attempt only if both of these hold:
+ *
+ * 1. If that attempt had taken effect, the answer would be a different one.
+ * 2. The reason for the refusal can't go away while the log exists.
+ *
+ * The client loads this file too, so it imports only types.
+ */
+import type { Refusal } from "../../core/log/outcome.ts";
+
+/** The refusals of a leader, and those that the Worker gives for the body of a request. */
+type Reason = Refusal["reason"] | "invalid-body" | "too-large";
+
+const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = {
+  // Every attempt has the same body.
+  "invalid-body": true,
+  "too-large": true,
+  "batch-too-large": true,
+
+  // The leader looks for a producer's batch before it checks these, and none of them can be undone.
+  "log-closed": true,
+  "content-type-mismatch": true,
+  "writer-sequence-regression": true,
+  "sequence-mismatch": hasTailPassed,
+
+  // This one says that the earlier attempt was stored.
+  "batch-trimmed": true,
+
+  // A name never changes its shard.
+  "name-taken": true,
+
+  // The earlier attempt may have succeeded just before the change that causes the refusal.
+  "stale-producer-epoch": false,
+  "version-mismatch": false,
+  "log-gone": false,
+  "log-exists": false,
+  "source-gone": false,
+  overtaken: false,
+  trimmed: false,
+  moved: false,
+
+  // The reason can go away before the earlier attempt arrives: a token is set, a lease ends, a log grows.
+  fenced: false,
+  "lease-held": false,
+  "beyond-tail": false,
+  "producer-sequence-gap": false,
+  "log-not-found": false,
+  "log-incomplete": false,
+  "source-not-found": false,
+  "fork-too-deep": false,
+};
+
+function hasTailPassed(facts: object): boolean {
+  return "tail" in facts && "expectedSeq" in facts && Number(facts.tail) > Number(facts.expectedSeq);
+}
+
+/**
+ * Whether a refusal is also the outcome of earlier attempts that got no answer. If it is not, the caller
+ * must report `outcome-unknown`. A reason that this version does not know settles nothing.
+ *
+ * @param reason the reason of a `Refusal`, or the name of a problem
+ * @param facts that refusal or problem, with its fields in camel case
+ * @example settlesEarlierAttempts("sequence-mismatch", { expectedSeq: 1, tail: 0 }); // false
+ */
+export function settlesEarlierAttempts(reason: string, facts: object): boolean {
+  const rule = Object.hasOwn(rules, reason) && rules[reason as Reason];
+  return typeof rule === "function" ? rule(facts) : rule;
+}
