@@ -59,7 +59,7 @@ function play(world: World, events: number): void {
     machines.push(machine);
     machine.watch.onElected = () => adversary.elected(machine);
     machine.watch.onAllAsleep = () => adversary.allAsleep();
-    machine.bootstrap(identity);
+    machine.hire(identity);
   };
   const nemesis = new Nemesis(world, machines, network);
   const adversary = new Adversary(world, machines, network, nemesis);

@@ -133,7 +133,7 @@ export class Finale {
       if (!this.#canDecide(others)) continue;
       quorum = others;
       if (plan.clients.fillers > 0 && random.chance(0.5)) {
-        stray.fillDisk(Number.POSITIVE_INFINITY);
+        stray.faults.fill(Number.POSITIVE_INFINITY);
         continue;
       }
       // Without CheckQuorum, a leader that can't hear may hold back the nodes that hear it (thesis §6.2).

@@ -1,21 +1,14 @@
-import type { Identity } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
-import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
 import type { Index, NodeId } from "../../../src/core/raft/types.ts";
-import type { Host, ObjectStore } from "../../../src/node/host.ts";
-import { Node } from "../../../src/node/node.ts";
+import type { Node } from "../../../src/node/node.ts";
 import { isFault, type Storage } from "../../../src/node/storage/contract.ts";
-import { Alarm as NodeAlarm } from "../../../src/protocol/platform/alarm.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
-import { Finding, require } from "../checks/finding.ts";
-import { Alarm } from "../world/alarm.ts";
+import { require } from "../checks/finding.ts";
+import { DiskFault } from "../world/base-disk.ts";
+import { BaseMachine, type Input } from "../world/base-machine.ts";
 import type { Bucket } from "../world/bucket.ts";
-import { DiskFault } from "../world/disk.ts";
-import { DiskFaults } from "../world/disk-faults.ts";
-import { Haunting } from "../world/haunting.ts";
-import { OutputGate } from "../world/output-gate.ts";
-import { WallClock } from "../world/wall-clock.ts";
+import type { DiskFaults } from "../world/disk-faults.ts";
 import { Disk } from "./disk.ts";
 import type { SplitWorld } from "./world.ts";
 
@@ -45,59 +38,37 @@ export interface Wire {
   ): void;
 }
 
-/** One Durable Object of any shard. Its storage, its alarm and its output gate outlive the node in its memory. */
-export class Machine implements Host {
-  readonly ballast = null;
+/** A machine of any shard. The oracle sees its steps and its answers, and its storage can decay. */
+export class Machine extends BaseMachine<Disk> {
   readonly shard: string;
   readonly id: NodeId;
-  readonly name: string;
-  readonly disk: Disk;
-  readonly faults: DiskFaults;
-  readonly archive: ObjectStore | null;
-  readonly clock: WallClock;
-  readonly trace: RaftTrace | null;
+  /**
+   * What lives in the object's memory beside the node. `stepped` runs inside each step of the current
+   * instance, right after the event. `ended` runs when that instance is lost or superseded.
+   */
+  listener: { stepped(node: Node): void; ended(): void } | null = null;
   /** The status after its last step. Null: it has no identity. */
   status: Status | null = null;
   /** Whether it has ever lost its storage, or had a row damaged. The damage may be unnoticed, or gone with its row. */
   hasDecayed = false;
   readonly #world: SplitWorld;
   readonly #wire: Wire;
-  readonly #gate: OutputGate;
-  readonly #alarm: Alarm;
-  readonly #haunting: Haunting;
-  #nodeAlarm: NodeAlarm;
-  #node: Node | null = null;
-  #instance = 0;
-  #downUntil = 0;
   #oldInstanceIsStarted = false;
   /** The checks of this step's answers. They wait until the oracle knows what the step has committed. */
   readonly #checks: (() => void)[] = [];
 
   constructor(shard: string, id: NodeId, world: SplitWorld, wire: Wire) {
+    const createDisk = (faults: DiskFaults): Disk =>
+      new Disk(() => (world.plan.decay === null ? "none" : faults.draw()));
+    super(`${shard}/${id}`, world, wire.bucket, createDisk);
     this.shard = shard;
     this.id = id;
-    this.name = `${shard}/${id}`;
     this.#world = world;
     this.#wire = wire;
-    this.trace = world.trace.lines && ((event) => world.say(() => `${this.name} ${describeEvent(event)}`));
-    this.clock = new WallClock(world);
-    this.faults = new DiskFaults(world);
-    this.disk = new Disk(() => (world.plan.decay === null ? "none" : this.faults.draw()));
-    this.#haunting = new Haunting(world);
-    this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
-    this.#alarm = new Alarm(world, this.clock, () =>
-      this.step((node) => {
-        this.#nodeAlarm.fired();
-        node.alarm();
-      }),
-    );
-    this.#nodeAlarm = this.#loadAlarm();
-    const way = () => ({ leave: (effect: () => void) => this.#leave(effect), back: this.#wayBack() });
-    this.archive = world.plan.archive.isThere ? wire.bucket.from(way) : null;
   }
 
   get storage(): Storage {
-    return this.#world.plan.decay === null ? this.disk.storage : this.#haunting.guarding(this.disk.storage);
+    return this.#world.plan.decay === null ? this.disk.storage : this.haunting.guarding(this.disk.storage);
   }
 
   get isStarted(): boolean {
@@ -114,38 +85,14 @@ export class Machine implements Host {
     return this.#world.plan.hasRelays && this.id % 3 === 1;
   }
 
-  get hasAlarm(): boolean {
-    return this.#alarm.at !== null;
-  }
-
   /** Whether a member never votes again. */
   get isDead(): boolean {
     return this.status === null || this.isAbandoned || this.status.damage !== undefined;
   }
 
-  /** Makes it a node of its shard, durably. */
-  hire(identity: Identity): void {
-    this.step((node) => {
-      node.prepare(identity);
-      node.start();
-      while (this.disk.durableUnit < this.disk.unit) this.disk.markNextDurable();
-    });
-  }
-
-  /** Loses its memory, some of the writes that are not on disk, and all that waited for them. */
-  crash(downMs: number): void {
-    const { random, scheduler } = this.#world;
-    this.#world.say(() => `${this.name} crashes for ${downMs.toFixed(1)} ms`);
-    this.#haunting.end();
-    this.#forget();
-    this.disk.crash(random.below(this.disk.unit - this.disk.durableUnit + 1));
-    this.#downUntil = scheduler.now + downMs;
-    this.#alarm.crash(downMs);
-  }
-
   /** Loses its storage, for good. */
   wipe(): void {
-    this.#world.say(() => `${this.name} loses its storage`);
+    this.say(() => "loses its storage");
     this.disk.empty();
     this.crash(0);
     this.status = null;
@@ -156,7 +103,7 @@ export class Machine implements Host {
   damage(): void {
     const where = this.disk.damage(this.#world.random);
     if (where === null) return;
-    this.#world.say(() => `${this.name} has a wrong ${where}`);
+    this.say(() => `has a wrong ${where}`);
     this.hasDecayed = true;
   }
 
@@ -169,38 +116,23 @@ export class Machine implements Host {
     }
   }
 
-  /** Runs again at once, even if it was down. */
-  revive(): void {
-    this.#downUntil = 0;
-  }
-
-  /** The platform begins another instance of the object, and the old one goes on for `overlapMs`. Only if all writes are on disk. */
-  supersede(overlapMs: number): void {
-    if (this.#node === null || this.disk.unit > this.disk.durableUnit) return;
-    this.#world.say(() => `${this.name} begins another instance`);
+  protected superseded(): void {
     this.#oldInstanceIsStarted = this.isStarted;
-    this.#haunting.begin(this.#node, this.#instance, overlapMs, null);
-    this.#forget();
   }
 
-  #forget(): void {
-    this.#instance += 1;
-    this.#node = null;
-    this.#gate.crash();
+  protected override forget(): void {
+    super.forget();
+    this.listener?.ended();
   }
 
-  /** Ends its faults. */
-  heal(): void {
-    this.#downUntil = 0;
-    this.faults.heal();
-    this.#haunting.end();
-    this.clock.heal();
-    this.#alarm.heal();
+  /** The empty step brings `status` up to date with what a crash has left. */
+  override heal(): void {
+    super.heal();
     this.step(() => {});
   }
 
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
-    this.#arrive((node) => node.receive(messages, (answers) => this.#letOut(answers, () => reply(answers))));
+    this.arrive((node) => node.receive(messages, (answers) => this.#letOut(answers, () => reply(answers))));
   }
 
   request(
@@ -209,15 +141,15 @@ export class Machine implements Host {
     mayForward: boolean,
     give: (answer: Answer, node: Node) => void,
   ) {
-    this.#arrive((node) => {
+    this.arrive((node) => {
       const check = this.#wire.oracle.asked(this, request);
       node.request(request, timeoutMs, mayForward, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
-        if (this.#haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
+        if (this.haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
         if (!["failure", "bootstrap", "joined"].includes(answer.kind)) this.#checkStarted("gives an answer");
         this.#checks.push(() => check(answer, readable));
-        this.#leave(() => {
+        this.leave(() => {
           this.#wire.oracle.left(this, answer);
           try {
             give(answer, node);
@@ -233,16 +165,8 @@ export class Machine implements Host {
     });
   }
 
-  now(): number {
-    return this.clock.now();
-  }
-
-  random(): number {
-    return this.#world.random.float();
-  }
-
   send(to: NodeId, messages: readonly Message[]): void {
-    const back = this.#wayBack();
+    const back = this.wayBack();
     const failed = (): void => back((node) => node.unreachable(to));
     this.#letOut(messages, () => this.#wire.send(this, to, messages, failed));
   }
@@ -255,33 +179,7 @@ export class Machine implements Host {
     this.#call(to, request, timeoutMs, true, answer);
   }
 
-  /** See `recordedId` in `isolate.ts`. */
-  updateBootstrapRecord(): void {}
-
-  /** There are no subscriptions here. */
-  tell(names: readonly string[] | null): void {
-    throw new Error(`there is no subscription to ${names}`);
-  }
-
-  sync(done: () => void): void {
-    // An old instance has no writes in flight. Its callback must not run as a step of the new instance, where it could write.
-    if (this.#haunting.isActive) this.after(0, done);
-    else this.#gate.sync(done);
-  }
-
-  after(ms: number, run: () => void): () => void {
-    const back = this.#wayBack();
-    const timer = this.#world.scheduler.after(ms, () => back(run));
-    return () => timer.cancel();
-  }
-
-  wakeAt(at: number): void {
-    if (!this.#haunting.isActive) this.#nodeAlarm.ensure(at, this.now());
-  }
-
-  /** Runs one event in the node, which is made from storage if need be, and then the checks. Nothing happens while it is down. */
-  step(input: (node: Node) => void): void {
-    if (this.#world.scheduler.now < this.#downUntil) return;
+  protected runAndCheck(input: Input): "done" | "failed" {
     const before = this.status;
     const [node, hasFailed] = this.#run(input);
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
@@ -290,42 +188,26 @@ export class Machine implements Host {
     // A leader that commits its own removal steps down in that step.
     else if (before?.role === "leader") this.#wire.oracle.committed(this, this.status?.commitIndex ?? 0);
     for (const check of this.#checks.splice(0)) check();
-    this.#gate.open();
-    if (hasFailed) this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
+    return hasFailed ? "failed" : "done";
   }
 
-  /** An event from outside may go to the old instance. */
-  #arrive(input: (node: Node) => void): void {
-    const old = this.#haunting.instance;
-    this.#stepOf(old !== null && this.#world.random.chance(0.5) ? old : this.#instance, input);
+  protected override stepOfOld(input: Input): void {
+    this.inspect(() => super.stepOfOld(input));
+    for (const check of this.#checks.splice(0)) check();
   }
 
-  #stepOf(instance: number, input: (node: Node) => void): void {
-    if (instance === this.#instance) this.step(input);
-    else if (instance === this.#haunting.instance) {
-      this.inspect(() => this.#haunting.step(input));
-      for (const check of this.#checks.splice(0)) check();
-    }
-  }
-
-  /** An old instance has no writes in flight, so its messages leave at once. */
-  #leave(effect: () => void): void {
-    if (this.#haunting.isActive) effect();
-    else this.#gate.leave(effect);
-  }
-
-  #run(input: (node: Node) => void): [node: Node, hasFailed: boolean] {
+  #run(input: Input): [node: Node, hasFailed: boolean] {
     try {
-      if (this.#node === null) this.#nodeAlarm = this.#loadAlarm();
       const { options } = this.#world.plan;
-      this.#node ??= new Node(this, this.compactsEarly ? { ...options, trailingEntries: 1 } : options);
-      input(this.#node);
-      this.status = this.#node.status();
+      const node = this.loadNode(this.compactsEarly ? { ...options, trailingEntries: 1 } : options);
+      input(node);
+      this.listener?.stepped(node);
+      this.status = node.status();
       require(this.hasDecayed || this.status?.damage === undefined, "sound nodes stay", () =>
         `${this.name}: ${this.status?.damage}`);
-      return [this.#node, false];
+      return [node, false];
     } catch (error) {
-      const node = this.#node;
+      const node = this.node;
       const isDamage = this.hasDecayed && isFault(error, "damaged");
       if (node !== null && (isDamage || error instanceof DiskFault)) {
         // The oracle must learn what the step has committed, so the status is still that of the member.
@@ -335,8 +217,7 @@ export class Machine implements Host {
         if (node.noteDamage(error)) this.#world.coverage.count("reached: a node found damage");
         return [node, true];
       }
-      if (error instanceof Finding) throw error;
-      throw new Finding("no exception", `${this.name} threw ${error instanceof Error ? error.stack : error}`);
+      throw this.findingFor(error);
     }
   }
 
@@ -347,34 +228,22 @@ export class Machine implements Host {
     mayForward: boolean,
     answer: (answer: Answer | null) => void,
   ): void {
-    const back = this.#wayBack();
+    const back = this.wayBack();
     const done = (reply: Reply | null): void => back(() => answer(reply?.answer ?? null));
-    this.#leave(() => this.#wire.call(this, to, request, { timeoutMs, mayForward }, done));
+    this.leave(() => this.#wire.call(this, to, request, { timeoutMs, mayForward }, done));
   }
 
   #letOut(messages: readonly Message[], effect: () => void): void {
     if (messages.some(({ type }) => type !== "Faulty")) this.#checkStarted("sends a message");
-    this.#leave(effect);
+    this.leave(effect);
   }
 
   /** Each instance is judged by its own state: an old one can't know of damage that the new one has found. */
   #checkStarted(deed: string): void {
-    const isOld = this.#haunting.isActive;
+    const isOld = this.haunting.isActive;
     this.#checks.push(() =>
       require(isOld ? this.#oldInstanceIsStarted : this.isStarted, "uninitialized", () =>
         `${this.name} ${deed}`),
     );
-  }
-
-  /** Runs a later step, unless the instance that is at work is gone by then. */
-  #wayBack(): (input: (node: Node) => void) => void {
-    const instance = (this.#haunting.isActive ? this.#haunting.instance : null) ?? this.#instance;
-    return (input) => this.#stepOf(instance, input);
-  }
-
-  #loadAlarm(): NodeAlarm {
-    const alarm = new NodeAlarm((at) => this.#alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
-    alarm.loaded(this.#alarm.at);
-    return alarm;
   }
 }

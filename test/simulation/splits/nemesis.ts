@@ -1,4 +1,5 @@
 import { shardNameAt } from "../../../src/core/log/slot.ts";
+import { BaseNemesis } from "../world/base-nemesis.ts";
 import type { Machine } from "./machine.ts";
 import type { Barrier, Network } from "./network.ts";
 import type { Operator } from "./operator.ts";
@@ -8,12 +9,13 @@ import type { SplitWorld } from "./world.ts";
 const calm = 2;
 
 /** Causes faults in all shards: at random times, and at the worst moments of a split. */
-export class Nemesis {
+export class Nemesis extends BaseNemesis<Machine> {
   readonly #world: SplitWorld;
   readonly #network: Network;
   readonly #operator: Operator;
 
   constructor(world: SplitWorld, network: Network, operator: Operator) {
+    super(world, () => network.machines);
     this.#world = world;
     this.#network = network;
     this.#operator = operator;
@@ -22,25 +24,17 @@ export class Nemesis {
   start(): void {
     const world = this.#world;
     const { random, plan } = world;
-    const { nemesis, clock } = plan;
-    const any = (): Machine => random.pick(this.#network.machines);
-    const every = (everyMs: number, fault: string, strike: () => void): void =>
-      world.repeat(calm * everyMs, () => world.strikes(1, fault) && strike());
-    every(nemesis.crashEveryMs, "crash", () => this.#crash(any()));
-    every(nemesis.evictEveryMs, "eviction", () => any().crash(0));
-    every(nemesis.crashAllEveryMs, "crash of all", () => {
-      for (const machine of this.#network.machines) this.#crash(machine);
+    const { nemesis } = plan;
+    this.startCrashes();
+    this.startEvictions();
+    this.startCrashesOfAll();
+    this.startPartitions(0.35);
+    this.every(nemesis.isolateLeaderEveryMs, "node cut off", () => this.#cutOff([this.anyone()]));
+    this.every(nemesis.oneWayEveryMs, "one-way cut", () => {
+      const deaf = this.anyone();
+      this.cut((_, to) => to === deaf);
     });
-    every(nemesis.partitionEveryMs, "partition", () => {
-      const side = new Set(this.#network.machines.filter(() => random.chance(0.35)));
-      this.#cut((from, to) => side.has(from) !== side.has(to));
-    });
-    every(nemesis.isolateLeaderEveryMs, "node cut off", () => this.#cutOff([any()]));
-    every(nemesis.oneWayEveryMs, "one-way cut", () => {
-      const deaf = any();
-      this.#cut((_, to) => to === deaf);
-    });
-    every(nemesis.ringEveryMs, "a region hangs", () => {
+    this.every(nemesis.ringEveryMs, "a region hangs", () => {
       this.#network.hang = {
         region: random.pick(plan.regions),
         way: random.pick(["in", "out", "both"] as const),
@@ -49,18 +43,14 @@ export class Nemesis {
         this.#network.hang = null;
       });
     });
-    every(nemesis.bridgeEveryMs, "shards cut apart", () => this.#cut((from, to) => from.shard !== to.shard));
-    every(clock.jumpEveryMs, "clock jump", () =>
-      any().clock.jump((2 * random.float() - 1) * clock.jumpMsMax),
+    this.every(nemesis.bridgeEveryMs, "shards cut apart", () =>
+      this.cut((from, to) => from.shard !== to.shard),
     );
+    this.startClockJumps();
     if (plan.decay !== null) {
-      every(plan.disk.fullEveryMs, "disk full", () =>
-        any().faults.fill(random.float() * plan.disk.fullMsMax),
-      );
-      every(world.timeoutMs, "overlap of two instances", () =>
-        any().supersede(random.float() * nemesis.overlapMsMax),
-      );
-      world.repeat((plan.decay === "wipe" ? 10 : 4) * world.timeoutMs, () => this.#decay(any()));
+      this.startFullDisks();
+      this.startOverlaps(world.timeoutMs);
+      world.repeat((plan.decay === "wipe" ? 10 : 4) * world.timeoutMs, () => this.#decay(this.anyone()));
     }
     this.#network.onStep = (leader) => {
       if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
@@ -79,14 +69,14 @@ export class Nemesis {
     if (world.plan.decay !== null && random.chance(0.5))
       soon(random.pick([0.3, 3]), () => this.#decay(random.pick(heirs)));
     const deeds: Readonly<Record<string, () => void>> = {
-      "leader crashed": () => soon(0.2, () => this.#crash(leader)),
+      "leader crashed": () => soon(0.2, () => this.crash(leader)),
       "leader cut off from its shard": () => {
-        this.#cut((from, to) => from.shard === to.shard && (from === leader || to === leader));
+        this.cut((from, to) => from.shard === to.shard && (from === leader || to === leader));
         // Early alarms make the new nodes pull from one member after the other, while the step is not committed.
         for (const heir of [...heirs, ...heirs, ...heirs]) soon(1, () => heir.step((node) => node.alarm()));
       },
       "follower left behind": () => this.#cutOff(peers.length === 0 ? [] : [random.pick(peers)], 8),
-      "new node crashed": () => soon(1, () => this.#crash(random.pick(heirs))),
+      "new node crashed": () => soon(1, () => this.crash(random.pick(heirs))),
       "new nodes cut off": () =>
         this.#cutOff(
           heirs.filter(() => random.chance(0.6)),
@@ -119,17 +109,21 @@ export class Nemesis {
     if (!isWipe && world.random.chance(0.3)) machine.crash(0);
   }
 
-  #crash(machine: Machine): void {
+  protected every(everyMs: number, fault: string, strike: () => void): void {
+    this.#world.repeat(calm * everyMs, () => this.#world.strikes(1, fault) && strike());
+  }
+
+  protected crash(machine: Machine): void {
     const { random, plan, healed } = this.#world;
     if (!healed) machine.crash(random.float() * plan.nemesis.downMsMax);
   }
 
   #cutOff(machines: readonly Machine[], timeouts?: number): void {
     this.#world.say(() => `cut off: ${machines.map(({ name }) => name)}`);
-    this.#cut((from, to) => machines.includes(from) || machines.includes(to), timeouts);
+    this.cut((from, to) => machines.includes(from) || machines.includes(to), timeouts);
   }
 
-  #cut(barrier: Barrier, timeouts = 6): void {
+  protected cut(barrier: Barrier, timeouts = 6): void {
     const { random, scheduler, timeoutMs } = this.#world;
     this.#network.barriers.add(barrier);
     scheduler.after((0.2 + random.float()) * timeouts * timeoutMs, () =>

@@ -3,6 +3,7 @@ import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
+import { BaseNetwork } from "../world/base-network.ts";
 import { Bucket } from "../world/bucket.ts";
 import { Machine, type Terms, type Wire } from "./machine.ts";
 import { Oracle } from "./oracle.ts";
@@ -11,8 +12,8 @@ import type { SplitWorld } from "./world.ts";
 /** Whether nothing gets from one machine to another. */
 export type Barrier = (from: Machine, to: Machine) => boolean;
 
-/** The machines of all shards, and the calls between them: late, lost, doubled, replayed or cut off. Null stands for a Worker. */
-export class Network implements Wire {
+/** The machines of all shards, and the calls between them. Null stands for a Worker. */
+export class Network extends BaseNetwork<Machine | null> implements Wire {
   readonly bucket: Bucket;
   readonly oracle: Oracle;
   readonly barriers = new Set<Barrier>();
@@ -24,6 +25,7 @@ export class Network implements Wire {
   readonly #machines = new Map<string, Machine>();
 
   constructor(world: SplitWorld) {
+    super(world, null);
     this.#world = world;
     this.bucket = new Bucket(world);
     this.oracle = new Oracle(world, (shard, id) => this.machine(shard, id));
@@ -68,15 +70,10 @@ export class Network implements Wire {
   ): void {
     const world = this.#world;
     const to = this.machine(shard, id);
-    let isOver = false;
-    const settle = (reply: Reply | null): void => {
-      if (isOver) return;
-      isOver = true;
-      timer.cancel();
+    const settle = this.firstReply<Reply>(timeoutMs + world.timeoutMs / 2, (reply) => {
       world.say(() => `${from?.name ?? "Worker"} → ${to.name} ${shown(request)}: ${shown(reply?.answer)}`);
       done(reply);
-    };
-    const timer = world.scheduler.after(timeoutMs + world.timeoutMs / 2, () => settle(null));
+    });
     const arrive = (): void =>
       to.request(request, timeoutMs, mayForward, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
@@ -89,24 +86,15 @@ export class Network implements Wire {
   }
 
   #repeating(go: () => void): void {
-    const world = this.#world;
-    const { doubling, replay } = world.plan.network;
-    go();
-    if (world.strikes(doubling, "call doubled")) go();
-    if (world.strikes(replay, "call replayed late"))
-      world.scheduler.after(world.random.float() ** 2 * world.timeoutMs * 30, go);
+    this.sendOnceOrTwice(go);
+    this.maybeReplay(30, go);
   }
 
-  protected travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
-    const world = this.#world;
-    const { random, plan, scheduler } = world;
-    const { loss, latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
-    if (world.strikes(from === null || to === null ? plan.clients.loss : loss, "message lost")) return;
-    const lateMs = world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
-    scheduler.after(latencyMsMin + random.float() * latencyMsMax + lateMs, () => {
-      if (this.isCut(from, to)) world.coverage.count("fault: message cut off");
-      else arrive();
-    });
+  protected drawLatencyMs(): number {
+    const { random, plan } = this.#world;
+    const { latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
+    const lateMs = this.#world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
+    return latencyMsMin + random.float() * latencyMsMax + lateMs;
   }
 
   /** No barrier stops a Worker. */

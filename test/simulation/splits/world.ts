@@ -3,7 +3,7 @@ import type { After } from "../../../src/protocol/transport/time.ts";
 import { Random } from "../world/random.ts";
 import { Scheduler } from "../world/scheduler.ts";
 import { Coverage, Trace } from "../world/trace.ts";
-import type { Surroundings } from "../world/world.ts";
+import { repeat, type Surroundings, strikes } from "../world/world.ts";
 import { drawSplitPlan, type SplitPlan } from "./plan.ts";
 
 /**
@@ -37,9 +37,7 @@ export class SplitWorld implements Surroundings {
 
   /** Whether a fault strikes now. */
   strikes(chance: number, fault: string): boolean {
-    const doesStrike = !this.healed && this.random.chance(chance);
-    if (doesStrike) this.coverage.count(`fault: ${fault}`);
-    return doesStrike;
+    return strikes(this, chance, fault);
   }
 
   /** A promise that a timer resolves. All promises of a run must come from here. */
@@ -73,12 +71,7 @@ export class SplitWorld implements Surroundings {
 
   /** Does something again and again until the faults are over, about once in `everyMs`; 0: never. */
   repeat(everyMs: number, act: () => void): void {
-    if (everyMs === 0) return;
-    this.scheduler.after(2 * everyMs * this.random.float(), () => {
-      if (this.healed) return;
-      act();
-      this.repeat(everyMs, act);
-    });
+    repeat(this, everyMs, act);
   }
 
   async runUntil(isOver: () => boolean): Promise<void> {

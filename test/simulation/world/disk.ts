@@ -22,13 +22,9 @@ import type {
   Storage,
 } from "../../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { insertNode } from "../../../src/node/storage/sqlite-node.ts";
-import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
 import { require } from "../checks/finding.ts";
-
-/** A storage exception that the simulation raised on purpose. */
-export class DiskFault extends Error {}
+import { BaseDisk, DiskFault, type Fault, MigratedStorage } from "./base-disk.ts";
 
 /** One write, with the chains of the entries that it adds. */
 export interface Written {
@@ -93,18 +89,9 @@ interface PendingUnit {
   readonly writes: readonly Written[];
 }
 
-/** Whether a transaction fails: before or after it takes effect. */
-export type Fault = "none" | "before" | "after";
-
-/** Empty databases of earlier runs. A new schema and its prepared statements would take a seventh of a run's time. */
-const spare: UnsyncedDatabase[] = [];
-
-/** A node's storage, watched: what is written is visible at once, and on disk when `markDurable` says so. */
-export class Disk implements Storage {
-  /** The database has a schema from an earlier run, and no node yet. */
-  #isSpare = spare.length > 0;
-  readonly #database = spare.pop() ?? new UnsyncedDatabase();
-  #inner = new SqliteStorage(this.#database);
+/** A node's storage in the simulation of the core. The oracle sees each write, and when it is durable. */
+export class Disk extends BaseDisk implements Storage {
+  #inner = new MigratedStorage(this.database);
   readonly #observer: DiskObserver;
   readonly #drawFault: () => Fault;
   readonly #bytesMax: number;
@@ -114,27 +101,19 @@ export class Disk implements Storage {
   #open: Written[] | null = null;
   /** Counts the writes that consensus asked for. */
   persisted = 0;
-  /** The last unit that is on disk. */
-  durableUnit = this.#database.written;
   /** The index of the last snapshot for which it reported that no obsolete rows are left. */
   #cleanTo = 0;
   #checkedUnit = 0;
 
   constructor(observer: DiskObserver, bytesMax: number, drawFault: () => Fault) {
+    super();
     this.#observer = observer;
     this.#bytesMax = bytesMax;
     this.#drawFault = drawFault;
   }
 
-  /** The last unit that was written. */
-  get unit(): number {
-    return this.#database.written;
-  }
-
-  /** The next unit is on disk. */
-  markNextDurable(): void {
-    this.durableUnit += 1;
-    this.#database.markDurable(this.durableUnit);
+  override markNextDurable(): void {
+    super.markNextDurable();
     const next = this.#pending[0];
     if (next === undefined || next.unit > this.durableUnit) return;
     this.#pending.shift();
@@ -144,12 +123,9 @@ export class Disk implements Storage {
     }
   }
 
-  /** Only the next `kept` units reach the disk; the others are lost. */
-  crash(kept: number): void {
-    for (let i = 0; i < kept; i++) this.markNextDurable();
-    this.#database.crash(this.durableUnit);
-    this.#inner = new SqliteStorage(this.#database);
-    this.durableUnit = this.#database.written;
+  override crash(kept: number): void {
+    super.crash(kept);
+    this.#inner = new MigratedStorage(this.database);
     this.#pending = [];
     this.#open = null;
     this.#cleanTo = 0;
@@ -158,7 +134,7 @@ export class Disk implements Storage {
 
   /** The storage as it is now. Later writes do not show in it. */
   copy(): Storage {
-    return new SqliteStorage(this.#database.copy());
+    return new SqliteStorage(this.database.copy());
   }
 
   /** Whether the storage gives back what was written. */
@@ -246,7 +222,7 @@ export class Disk implements Storage {
   }
 
   load(): Boot | null {
-    return this.#isSpare ? null : this.#inner.load();
+    return this.#inner.load();
   }
 
   assertCurrent(): void {
@@ -258,20 +234,7 @@ export class Disk implements Storage {
   }
 
   prepare(identity: Identity): void {
-    if (this.#isSpare) insertNode(this.#database.sql, identity);
-    else this.#inner.prepare(identity);
-    this.#isSpare = false;
-  }
-
-  /** Empties the database for a later run. */
-  recycle(): void {
-    const { sql } = this.#database;
-    const tables = sql.exec(
-      "SELECT name FROM sqlite_master WHERE type = 'table' AND name <> 'schema_version'",
-    );
-    for (const { name } of tables.toArray()) sql.exec(`DELETE FROM ${name}`);
-    this.#database.markDurable(this.#database.written);
-    spare.push(this.#database);
+    this.#inner.prepare(identity);
   }
 
   start(): void {

@@ -1,12 +1,13 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
+import { BaseNemesis } from "./base-nemesis.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import { interfere } from "./non-member.ts";
-import type { World } from "./world.ts";
+import { repeat, type World } from "./world.ts";
 
 /** Breaks things at random moments. */
-export class Nemesis {
+export class Nemesis extends BaseNemesis<Machine> {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #network: Network;
@@ -14,42 +15,32 @@ export class Nemesis {
   #split = { partner: 0, term: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(world: World, machines: readonly Machine[], network: Network) {
+    super(world, () => machines);
     this.#world = world;
     this.#machines = machines;
     this.#network = network;
   }
 
   start(): void {
-    const { nemesis, clock, disk } = this.#world.plan;
-    this.#repeat(nemesis.crashEveryMs, "crash", () => this.crash(this.#anyone()));
-    this.#repeat(nemesis.crashAllEveryMs, "crash of all", () => {
-      for (const machine of this.#machines) this.crash(machine);
-    });
-    this.#repeat(nemesis.evictEveryMs, "eviction", () => this.#anyone().crash(0, Number.POSITIVE_INFINITY));
-    this.#repeat(nemesis.supersedeEveryMs, "overlap of two instances", () =>
-      this.#anyone().supersede(this.#world.random.float() * nemesis.overlapMsMax),
-    );
-    this.#repeat(disk.fullEveryMs, "disk full", () =>
-      this.#anyone().fillDisk(this.#world.random.float() * disk.fullMsMax),
-    );
-    this.#repeat(clock.jumpEveryMs, "clock jump", () =>
-      this.#anyone().clock.jump((2 * this.#world.random.float() - 1) * clock.jumpMsMax),
-    );
-    this.#repeat(nemesis.nonMemberEveryMs, "a non-member's message", () =>
-      interfere(this.#anyone(), this.#world.random),
+    const { nemesis } = this.#world.plan;
+    this.startCrashes();
+    this.startCrashesOfAll();
+    this.startEvictions(Number.POSITIVE_INFINITY);
+    this.startOverlaps(nemesis.supersedeEveryMs);
+    this.startFullDisks();
+    this.startClockJumps();
+    this.every(nemesis.nonMemberEveryMs, "a non-member's message", () =>
+      interfere(this.anyone(), this.#world.random),
     );
     const isAlone = this.#machines.length === 1 && this.#world.plan.clients.changers === 0;
     if (isAlone) return;
-    this.#repeat(nemesis.partitionEveryMs, "partition", () => this.#partition());
-    this.#repeat(nemesis.bridgeEveryMs, "bridge between two halves", () => this.#bridge());
-    this.#repeat(nemesis.oneWayEveryMs, "one-way cut", () => this.#cutOneWay());
-    this.#repeat(nemesis.isolateLeaderEveryMs, "leader cut off", () => this.#isolateLeader());
-    this.#repeat(nemesis.splitInstancesEveryMs, "old instance that still reads", () =>
-      this.#splitInstances(),
-    );
+    this.startPartitions(0.5);
+    this.every(nemesis.bridgeEveryMs, "bridge between two halves", () => this.#bridge());
+    this.every(nemesis.oneWayEveryMs, "one-way cut", () => this.#cutOneWay());
+    this.every(nemesis.isolateLeaderEveryMs, "leader cut off", () => this.#isolateLeader());
+    this.every(nemesis.splitInstancesEveryMs, "old instance that still reads", () => this.#splitInstances());
     // In a ring of three, all are neighbours.
-    if (this.#machines.length > 3)
-      this.#repeat(nemesis.ringEveryMs, "ring of majorities", () => this.#ring());
+    if (this.#machines.length > 3) this.every(nemesis.ringEveryMs, "ring of majorities", () => this.#ring());
   }
 
   /** Loses the writes that are not durable, or keeps a random part of them. */
@@ -63,26 +54,24 @@ export class Nemesis {
   isolate(machine: Machine): void {
     const { random } = this.#world;
     const way = random.pick(["both", "both", "out", "in"] as const);
-    const friend = random.chance(0.4) ? this.#anyone().id : machine.id;
+    const friend = random.chance(0.4) ? this.anyone().id : machine.id;
     const others = this.#machines.filter(({ id }) => id !== machine.id && id !== friend);
     if (way !== "in") this.#cutFor(others.map(({ id }) => [machine.id, id]));
     if (way !== "out") this.#cutFor(others.map(({ id }) => [id, machine.id]));
   }
 
-  #repeat(meanMs: number, name: string, strike: () => void): void {
-    if (meanMs === 0) return;
-    const { random, scheduler, coverage, trace } = this.#world;
-    scheduler.after(meanMs * 2 * random.float(), () => {
-      if (this.#world.healed) return;
-      coverage.count(`fault: ${name}`);
-      trace.say(scheduler.now, () => `fault: ${name}`);
+  protected every(everyMs: number, fault: string, strike: () => void): void {
+    const { scheduler, coverage, trace } = this.#world;
+    repeat(this.#world, everyMs, () => {
+      coverage.count(`fault: ${fault}`);
+      trace.say(scheduler.now, () => `fault: ${fault}`);
       strike();
-      this.#repeat(meanMs, name, strike);
     });
   }
 
-  #anyone(): Machine {
-    return this.#world.random.pick(this.#machines);
+  protected cut(isCut: (from: Machine, to: Machine) => boolean): void {
+    const network = this.#network;
+    this.#cutFor(this.#links().filter(([from, to]) => isCut(network.machine(from), network.machine(to))));
   }
 
   /**
@@ -91,7 +80,7 @@ export class Nemesis {
    */
   #splitInstances(): void {
     const { random, plan, scheduler } = this.#world;
-    const [leader, follower] = [this.#machines.find(({ leads }) => leads), this.#anyone()];
+    const [leader, follower] = [this.#machines.find(({ leads }) => leads), this.anyone()];
     const mayStillRead = scheduler.now < this.#split.until + plan.clients.timeoutMsMax;
     if (leader === undefined || leader === follower || mayStillRead) return;
     const { voters = [], outgoing = [] } = leader.status?.configuration ?? {};
@@ -103,7 +92,7 @@ export class Nemesis {
       term: leader.status?.currentTerm ?? 0,
       until: scheduler.now + overlapMs,
     };
-    twice.supersede(overlapMs, true);
+    twice.supersede(overlapMs, () => twice.disk.copy());
     this.#cutFor(this.#links().filter((link) => link.includes(partner.id) && !link.includes(twice.id)));
   }
 
@@ -114,16 +103,10 @@ export class Nemesis {
     return isHeld && !this.#world.healed ? Math.max(0, until - this.#world.scheduler.now) : 0;
   }
 
-  #partition(): void {
-    const { random } = this.#world;
-    const side = new Map(this.#machines.map(({ id }) => [id, random.chance(0.5)]));
-    this.#cutFor(this.#links().filter(([from, to]) => side.get(from) !== side.get(to)));
-  }
-
   /** Two halves, and a node that reaches both. */
   #bridge(): void {
     const { random } = this.#world;
-    const bridge = this.#anyone().id;
+    const bridge = this.anyone().id;
     const side = new Map(this.#machines.map(({ id }) => [id, random.chance(0.5)]));
     const isBetween = ([from, to]: readonly [NodeId, NodeId]): boolean =>
       from !== bridge && to !== bridge && side.get(from) !== side.get(to);

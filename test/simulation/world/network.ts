@@ -1,6 +1,7 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
+import { BaseNetwork } from "./base-network.ts";
 import { damage, hasEntries } from "./damage.ts";
 import type { Machine, Wire } from "./machine.ts";
 import type { Timer } from "./scheduler.ts";
@@ -15,8 +16,8 @@ const pastMax = 16;
 /** Sees messages before they travel. Returns a delay to add, ms. */
 export type Eavesdropper = (from: Machine, messages: readonly Message[]) => number;
 
-/** Calls between machines: late, lost, doubled, replayed, cut one way or both. */
-export class Network implements Wire {
+/** Calls between the machines of one shard. The oracle and the adversary see every message. */
+export class Network extends BaseNetwork<NodeId> implements Wire {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #cuts = new Set<number>();
@@ -28,6 +29,7 @@ export class Network implements Wire {
   onForward: (request: Request) => void = () => {};
 
   constructor(world: World, machines: readonly Machine[]) {
+    super(world, outside);
     this.#world = world;
     this.#machines = machines;
   }
@@ -56,19 +58,10 @@ export class Network implements Wire {
   send(from: Machine, to: NodeId, messages: readonly Message[]): void {
     const call = new Call(this, this.#world, from, to);
     const delay = this.inspect(from, messages);
-    call.deliver(messages, delay);
-    const { random, plan, healed, coverage, scheduler } = this.#world;
-    if (healed) return;
-    if (random.chance(plan.network.doubling)) {
-      coverage.count("fault: call doubled");
-      call.deliver(messages, delay);
-    }
-    this.#past[random.below(pastMax)] = { from, to, messages };
-    if (random.chance(plan.network.replay)) {
-      coverage.count("fault: call replayed late");
-      const later = random.float() ** 2 * plan.options.electionTimeoutMs * 20;
-      scheduler.after(later, () => new Call(this, this.#world, from, to).deliver(messages, 0));
-    }
+    this.sendOnceOrTwice(() => call.deliver(messages, delay));
+    if (this.#world.healed) return;
+    this.#past[this.#world.random.below(pastMax)] = { from, to, messages };
+    this.maybeReplay(20, () => new Call(this, this.#world, from, to).deliver(messages, 0));
   }
 
   /** Past calls arrive again, or for the first time. */
@@ -92,16 +85,8 @@ export class Network implements Wire {
     timeoutMs: number,
     answer: (answer: Answer | null) => void,
   ): void {
-    const { scheduler } = this.#world;
     const target = this.machine(to);
-    let isAnswered = false;
-    const settle = (result: Answer | null): void => {
-      if (isAnswered) return;
-      isAnswered = true;
-      timer.cancel();
-      answer(result);
-    };
-    const timer = scheduler.after(timeoutMs, () => settle(null));
+    const settle = this.firstReply(timeoutMs, answer);
     const sentAt = from.now();
     const node = String(to);
     const beganAt = "beganAt" in request ? (request.beganAt ?? null) : null;
@@ -122,21 +107,16 @@ export class Network implements Wire {
     return this.#machines[id - 1] as Machine;
   }
 
-  /** Carries something over a link, unless it gets lost. */
-  travel(from: NodeId, to: NodeId, arrive: () => void, delayMs = 0): void {
-    const { random, plan, healed, coverage, scheduler } = this.#world;
-    const loss = from === outside || to === outside ? plan.clients.loss : plan.network.loss;
-    if (!healed && random.chance(loss)) {
-      coverage.count("fault: message lost");
-      return;
-    }
-    scheduler.after(this.#latency() + delayMs, () => {
-      if (this.#cuts.has(linkOf(from, to))) coverage.count("fault: message cut off");
-      else arrive();
-    });
+  /** Public here, because the clients of this simulation make their own calls. */
+  override travel(from: NodeId, to: NodeId, arrive: () => void, delayMs = 0): void {
+    super.travel(from, to, arrive, delayMs);
   }
 
-  #latency(): number {
+  protected isCut(from: NodeId, to: NodeId): boolean {
+    return this.#cuts.has(linkOf(from, to));
+  }
+
+  protected drawLatencyMs(): number {
     const { random, plan, healed } = this.#world;
     const { latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
     const usual = latencyMsMin + random.float() * (latencyMsMax - latencyMsMin);

@@ -1,9 +1,6 @@
-import type { Disk } from "./disk.ts";
+import type { BaseDisk } from "./base-disk.ts";
 import type { Timer } from "./scheduler.ts";
 import type { Surroundings } from "./world.ts";
-
-/** What the gate must know of a disk. */
-type Units = Pick<Disk, "unit" | "durableUnit" | "markNextDurable">;
 
 interface Held {
   /** It leaves once this unit is on disk. */
@@ -16,14 +13,14 @@ interface Held {
  * for no others.
  */
 export class OutputGate {
-  readonly #disk: Units;
+  readonly #disk: BaseDisk;
   readonly #world: Surroundings;
   readonly #runStep: (done: () => void) => void;
   #held: Held[] = [];
   #syncs: Held[] = [];
   #flush: Timer | null = null;
 
-  constructor(disk: Units, world: Surroundings, runStep: (done: () => void) => void) {
+  constructor(disk: BaseDisk, world: Surroundings, runStep: (done: () => void) => void) {
     this.#disk = disk;
     this.#world = world;
     this.#runStep = runStep;
@@ -40,7 +37,7 @@ export class OutputGate {
   /** The step is over: releases what waits for no write, and sends the writes to the disk. */
   open(): void {
     this.#release();
-    const isIdle = this.#syncs.length === 0 && this.#disk.unit === this.#disk.durableUnit;
+    const isIdle = this.#syncs.length === 0 && this.#disk.unsyncedUnits === 0;
     if (this.#flush === null && !isIdle) this.#startFlush();
   }
 

@@ -20,3 +20,20 @@ export interface World {
 
 /** The world without the oracle of one shard. The simulation of splits has its own. */
 export type Surroundings = Omit<World, "oracle">;
+
+/** Whether a fault strikes now. */
+export function strikes(world: Surroundings, chance: number, fault: string): boolean {
+  const doesStrike = !world.healed && world.random.chance(chance);
+  if (doesStrike) world.coverage.count(`fault: ${fault}`);
+  return doesStrike;
+}
+
+/** Does something again and again until the faults are over, about once in `everyMs`; 0: never. */
+export function repeat(world: Surroundings, everyMs: number, act: () => void): void {
+  if (everyMs === 0) return;
+  world.scheduler.after(2 * everyMs * world.random.float(), () => {
+    if (world.healed) return;
+    act();
+    repeat(world, everyMs, act);
+  });
+}

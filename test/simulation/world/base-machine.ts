@@ -1,0 +1,231 @@
+import type { Identity } from "../../../src/core/raft/configuration.ts";
+import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
+import type { Host, ObjectStore } from "../../../src/node/host.ts";
+import { Node } from "../../../src/node/node.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { Alarm as NodeAlarm } from "../../../src/protocol/platform/alarm.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { Finding } from "../checks/finding.ts";
+import { Alarm } from "./alarm.ts";
+import type { BaseDisk } from "./base-disk.ts";
+import type { Bucket } from "./bucket.ts";
+import { DiskFaults } from "./disk-faults.ts";
+import { Haunting } from "./haunting.ts";
+import { OutputGate } from "./output-gate.ts";
+import { WallClock } from "./wall-clock.ts";
+import type { Surroundings } from "./world.ts";
+
+/** One event for a node. */
+export type Input = (node: Node) => void;
+
+/**
+ * One Durable Object: its storage, its alarm and its output gate outlive the node in its memory. The first
+ * event after the node was lost makes a new one from storage. Each simulator adds its calls and its checks.
+ */
+export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
+  readonly ballast = null;
+  readonly name: string;
+  readonly disk: Disk;
+  readonly faults: DiskFaults;
+  readonly archive: ObjectStore | null;
+  readonly clock: WallClock;
+  readonly trace: RaftTrace | null;
+  /** Counts the instances of the object in memory. */
+  instance = 0;
+  protected node: Node | null = null;
+  protected readonly haunting: Haunting;
+  readonly #world: Surroundings;
+  readonly #gate: OutputGate;
+  readonly #alarm: Alarm;
+  #nodeAlarm: NodeAlarm;
+  #downUntil = 0;
+
+  constructor(name: string, world: Surroundings, bucket: Bucket, createDisk: (faults: DiskFaults) => Disk) {
+    this.name = name;
+    this.#world = world;
+    this.trace = world.trace.lines === null ? null : (event) => this.say(() => describeEvent(event));
+    this.clock = new WallClock(world);
+    this.faults = new DiskFaults(world);
+    this.disk = createDisk(this.faults);
+    this.haunting = new Haunting(world);
+    this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
+    this.#alarm = new Alarm(world, this.clock, () => this.#fire());
+    this.#nodeAlarm = this.#loadAlarm();
+    const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
+    this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
+  }
+
+  abstract readonly storage: Storage;
+  abstract send(...call: Parameters<Host["send"]>): void;
+  abstract forward(...call: Parameters<Host["forward"]>): void;
+  abstract ask(...call: Parameters<Host["ask"]>): void;
+
+  /** Runs one event in the current instance, and then the checks. "failed": the storage threw. */
+  protected abstract runAndCheck(input: Input): "done" | "failed";
+
+  get isUp(): boolean {
+    return this.#world.scheduler.now >= this.#downUntil;
+  }
+
+  get hasAlarm(): boolean {
+    return this.#alarm.at !== null;
+  }
+
+  /** Runs one event in the node. Nothing happens while the machine is down. */
+  step(input: Input): void {
+    if (!this.isUp) return;
+    const outcome = this.runAndCheck(input);
+    // What was sent before a failed write still leaves. Only then does the platform end the object.
+    this.#gate.open();
+    if (outcome === "failed") this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
+  }
+
+  /** Holds an effect until the writes before it are on disk. An old instance has no writes to wait for. */
+  leave(effect: () => void): void {
+    if (this.haunting.isActive) effect();
+    else this.#gate.leave(effect);
+  }
+
+  /** Returns a way to run later steps in the instance that is at work now, unless it is gone by then. */
+  wayBack(): (input: Input) => void {
+    const instance = (this.haunting.isActive ? this.haunting.instance : null) ?? this.instance;
+    return (input) => this.stepOf(instance, input);
+  }
+
+  /** Makes it a node of its shard, durably. */
+  hire(identity: Identity): void {
+    this.step((node) => {
+      node.prepare(identity);
+      node.start();
+      while (this.disk.unsyncedUnits > 0) this.disk.markNextDurable();
+    });
+  }
+
+  /** Loses its memory, all unsynced writes but the next `kept` units, and all that waited for them. */
+  crash(downMs: number, kept = this.#world.random.below(this.disk.unsyncedUnits + 1)): void {
+    this.say(() => `crashes for ${downMs.toFixed(1)} ms`);
+    this.haunting.end();
+    this.forget();
+    this.disk.crash(Math.min(kept, this.disk.unsyncedUnits));
+    this.#downUntil = this.#world.scheduler.now + downMs;
+    this.#alarm.crash(downMs);
+  }
+
+  /**
+   * The platform begins another instance of the object, and the old one goes on for `overlapMs`. This only
+   * happens if all writes are on disk, because the others would be lost, as in a crash. If `copyStorage` is
+   * given, the old instance goes on reading that copy, and only a write shows it that it is superseded.
+   */
+  supersede(overlapMs: number, copyStorage?: () => Storage): void {
+    if (this.node === null || this.disk.unsyncedUnits > 0) return;
+    this.say(() => "begins another instance");
+    this.haunting.begin(this.node, this.instance, overlapMs, copyStorage?.() ?? null);
+    this.superseded();
+    this.forget();
+  }
+
+  /** Tells the checks that the current instance is becoming the old one. */
+  protected abstract superseded(): void;
+
+  /** Runs again at once, even if it was down. */
+  revive(): void {
+    this.#downUntil = 0;
+  }
+
+  /** Ends all faults of this machine. Its alarm fires soon. */
+  heal(): void {
+    this.revive();
+    this.faults.heal();
+    this.haunting.end();
+    this.clock.heal();
+    this.#alarm.heal();
+  }
+
+  now(): number {
+    return this.clock.now();
+  }
+
+  random(): number {
+    return this.#world.random.float();
+  }
+
+  /** The bootstrap record misses all changes of members. See `recordedId` in `splits/isolate.ts`. */
+  updateBootstrapRecord(): void {}
+
+  /** There are no subscriptions here. */
+  tell(names: readonly string[] | null): void {
+    throw new Error(`there is no subscription to ${names}`);
+  }
+
+  sync(done: () => void): void {
+    // An old instance has no writes in flight. Its callback must not run as a step of the new instance,
+    // where it could write.
+    if (this.haunting.isActive) this.after(0, done);
+    else this.#gate.sync(done);
+  }
+
+  after(ms: number, run: () => void): () => void {
+    const back = this.wayBack();
+    const timer = this.#world.scheduler.after(ms, () => back(run));
+    return () => timer.cancel();
+  }
+
+  wakeAt(at: number): void {
+    if (!this.haunting.isActive) this.#nodeAlarm.ensure(at, this.now());
+  }
+
+  /** The node in memory, which is made from storage if there is none. */
+  protected loadNode(options: NodeOptions): Node {
+    if (this.node === null) {
+      this.#nodeAlarm = this.#loadAlarm();
+      this.node = new Node(this, options);
+    }
+    return this.node;
+  }
+
+  /** Ends the current instance. */
+  protected forget(): void {
+    this.instance += 1;
+    this.node = null;
+    this.#gate.crash();
+  }
+
+  /** An event from outside may go to the old instance, if there is one. */
+  protected arrive(input: Input, chanceOfOld = 0.5): void {
+    const old = this.haunting.instance;
+    this.stepOf(old !== null && this.#world.random.chance(chanceOfOld) ? old : this.instance, input);
+  }
+
+  /** Continues the work of an instance, unless it is gone. */
+  protected stepOf(instance: number, input: Input): void {
+    if (instance === this.instance) this.step(input);
+    else if (instance === this.haunting.instance) this.stepOfOld(input);
+  }
+
+  protected stepOfOld(input: Input): void {
+    this.haunting.step(input);
+  }
+
+  /** The finding for an exception that no injected fault explains. */
+  protected findingFor(error: unknown): Finding {
+    if (error instanceof Finding) return error;
+    return new Finding("no exception", `${this.name} threw ${error instanceof Error ? error.stack : error}`);
+  }
+
+  protected say(describe: () => string): void {
+    this.#world.trace.say(this.#world.scheduler.now, () => `${this.name} ${describe()}`);
+  }
+
+  #fire(): void {
+    this.step((node) => {
+      this.#nodeAlarm.fired();
+      node.alarm();
+    });
+  }
+
+  #loadAlarm(): NodeAlarm {
+    const alarm = new NodeAlarm((at) => this.#alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
+    alarm.loaded(this.#alarm.at);
+    return alarm;
+  }
+}
