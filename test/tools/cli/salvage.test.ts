@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -36,8 +36,9 @@ async function salvageFrom(answers: (readonly Section[])[]) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const file = join(directory, "file");
-  const ended = await new Program(directory).run("backup", "--salvage", file, "--json", "--url", url);
-  return { ...ended, directory, file };
+  const run = (...flags: string[]) =>
+    new Program(directory).run("backup", "--salvage", file, "--url", url, ...flags);
+  return { ...(await run("--json")), directory, file, run };
 }
 
 test("a salvage begins again if its survivor may have replaced entries", async () => {
@@ -46,10 +47,34 @@ test("a salvage begins again if its survivor may have replaced entries", async (
   expect(readdirSync(directory)).toEqual(["file"]);
 });
 
-test("a salvage gives up if that happens again and again", async () => {
-  const { code, stdout, stderr, file } = await salvageFrom(
-    [1, 2, 3].flatMap((term) => [[head(term), rows(9)], [head(term + 1)]]),
+const whole = (lastTerm: number) => [head(lastTerm), rows(4), end];
+const neverEnding = [1, 2, 3].flatMap((term) => [[head(term), rows(9)], [head(term + 1)]]);
+
+test("the report tells the operator to repeat the changes that the survivor has missed", async () => {
+  const { stdout, run } = await salvageFrom([whole(1), whole(1)]);
+  const warning = /public again.*fenced writer.*deleted logs.*repeat your recent changes/s;
+  expect(JSON.parse(stdout).warnings).toEqual([expect.stringMatching(warning)]);
+  expect((await run()).stdout).toMatch(warning);
+});
+
+test("a salvage can be repeated, and keeps each earlier file", async () => {
+  const { file, run } = await salvageFrom([1, 2, 3].map(whole));
+  expect(await run()).toMatchObject({ code: 0, stderr: expect.stringContaining(`is now ${file}.1`) });
+  await run();
+  expect([`${file}.1`, `${file}.2`, file].map((path) => readFileSync(path))).toEqual(
+    [1, 2, 3].map((term) => Buffer.concat(whole(term).map(encodeSection))),
   );
+});
+
+test("a repeated salvage that fails leaves the earlier file in place", async () => {
+  const { file, run } = await salvageFrom([whole(1), ...neverEnding]);
+  const earlier = readFileSync(file);
+  expect((await run()).stderr).toContain("does not end");
+  expect(readFileSync(file)).toEqual(earlier);
+});
+
+test("a salvage gives up if its survivor changes again and again", async () => {
+  const { code, stdout, stderr, file } = await salvageFrom(neverEnding);
   expect([code, stdout + stderr, existsSync(file)]).toEqual([
     1,
     expect.stringContaining("does not end"),

@@ -32,7 +32,8 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
   if (lock === null)
     throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
-    if (existsSync(path)) throw new Failure(`${path} exists. Choose another name, or delete it.`);
+    if (existsSync(path) && !(salvage && (await stat(path)).isFile()))
+      throw new Failure(`${path} exists. Choose another name, or delete it.`);
     const earlier = since === undefined ? [] : await shardsIn(since);
     const shards = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
     await printResult(path, shards, salvage);
@@ -77,6 +78,7 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
     await rm(partial, { force: true });
     try {
       const shards = await fill(await BackupFile.open(partial, []), true);
+      await setAside(path);
       await rename(partial, path);
       return shards;
     } catch (error) {
@@ -85,6 +87,18 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
     }
   }
   throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
+}
+
+/**
+ * Keeps an earlier file under the first free name of `PATH.1`, `PATH.2` and so on. Suppose that the last
+ * survivor loses its storage between two salvages. Then the earlier file is the only copy of its logs.
+ */
+async function setAside(path: string): Promise<void> {
+  if (!existsSync(path)) return;
+  let number = 1;
+  while (existsSync(`${path}.${number}`)) number += 1;
+  await rename(path, `${path}.${number}`);
+  say(`The earlier ${path} is now ${path}.${number}.`);
 }
 
 async function printResult(path: string, shards: readonly WholeShard[], salvage?: true): Promise<void> {

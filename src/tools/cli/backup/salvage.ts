@@ -13,8 +13,17 @@ export async function reportOn(path: string) {
     lines.push(
       `Every shard of ${contents.cluster} has a leader, so none needed a salvage. Does CLUSTER still have the old name?`,
     );
-  return { facts: { salvaged: shards }, text: lines.join("\n") };
+  const warnings = shards.some(({ from }) => from !== "leader") ? [undoneChanges] : [];
+  return { facts: { salvaged: shards, warnings }, text: [...lines, ...warnings].join("\n") };
 }
+
+/** The report can't name these changes, because only the lost nodes knew of them. */
+const undoneChanges = [
+  "Changes that only the lost nodes had are undone. A private log may be public again, a fenced writer may",
+  "write again, a closed log may be open, and deleted logs or trimmed records may be back. The same goes for",
+  "other settings, consumers, snapshots and tenants' limits.",
+  "After the restore, repeat your recent changes before you let clients in.",
+].join("\n");
 
 function factsOf({ head, end }: WholeShard, { losses, logs }: Contents) {
   const { shard: name, salvagedFrom: from = "leader" } = head;
