@@ -1,13 +1,13 @@
 /// <reference lib="esnext.typedarrays" />
 
-import { isRefused } from "../../core/log/outcome.ts";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
+import { askDated } from "./dating.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
-import type { Answer, Failure, NodeAddress, Reply, Request } from "./requests.ts";
+import type { Failure, NodeAddress, Reply, Request } from "./requests.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
 import { nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
@@ -92,35 +92,14 @@ const clocks = new Clocks();
  * `TransportError` if the request may have been executed. A limit of the account is always a `Failure`, so that a node
  * can pass it on.
  */
-export async function askNode<R extends Request>(
+export function askNode<R extends Request>(
   link: NodeLink,
   request: R,
   options: Omit<NodeCall, "request">,
 ): Promise<Reply<AnswerOf<R>>> {
-  const firstAt = Date.now();
-  for (let sentAt = firstAt; ; sentAt = Date.now()) {
-    const timeoutMs = Math.max(0, options.timeoutMs - (sentAt - firstAt));
-    const reply = await askOnce(link, dated(request, link.name, firstAt), { ...options, timeoutMs });
-    if (!("arrivedAt" in reply)) return reply;
-    const { arrivedAt } = reply;
-    const isRight = clocks.heard(link.name, { sentAt, arrivedAt, answeredAt: Date.now() });
-    // If the request was refused because of a wrong `beganAt`, nothing has happened. Ask again, with the corrected clock.
-    if (isRight || timeoutMs === 0 || !isAboutTime(reply.answer)) return reply;
-  }
-}
-
-/** The same request, with `beganAt` on the node's clock. */
-function dated<R extends Request>(request: R, node: string, sentAt: number): R {
-  if (request.kind !== "command" && request.kind !== "commands") return request;
-  const { beganAt = sentAt } = request;
-  return { ...request, beganAt: beganAt === null ? null : clocks.there(node, beganAt) };
-}
-
-function isAboutTime(answer: Answer): boolean {
-  if (answer.kind === "failure") return answer.reason === "undated";
-  if (answer.kind === "outcomes") return answer.answers.every(isAboutTime);
-  return (
-    answer.kind === "outcome" && isRefused(answer.outcome) && answer.outcome.refusal.reason === "overtaken"
+  const caller = { clocks, now: () => Date.now() };
+  return askDated(caller, link.name, request, options.timeoutMs, (sent, timeoutMs) =>
+    askOnce(link, sent, { ...options, timeoutMs }),
   );
 }
 

@@ -161,8 +161,8 @@ export class Clocks {
     return aheadMs === undefined ? null : at + aheadMs;
   }
 
-  /** Learns from a call. False if the node's clock was not known before, or has jumped since. */
-  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): boolean {
+  /** Learns from a call. It may show that the node's clock has jumped. */
+  heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): void {
     const knownMs = this.#aheadMs.get(node);
     // Clocks show whole milliseconds.
     const aheadMs = arrivedAt - sentAt + 1;
@@ -170,7 +170,6 @@ export class Clocks {
     if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
     else if (answeredAt - sentAt <= quickMs) this.#aheadMs.set(node, aheadMs);
     else this.#aheadMs.delete(node);
-    return isRight;
   }
 }
 

@@ -59,21 +59,22 @@ export class Regions extends Network {
   }
 
   #regionOf(machine: Machine | null): string {
-    return machine === null ? this.#client : (regions[machine.id - 1] ?? "");
+    return machine === null ? this.#client : (this.world.plan.regions[machine.id - 1] ?? "");
   }
 }
 
-/** Plays a scene in simulated time, on shards of three nodes with the timing of production. Their leaders are in wnam. */
+/** Plays a scene in simulated time, with the timing of production. The leaders are in wnam. */
 export async function inRegions(
   client: Region,
   shards: number,
   scene: (network: Regions) => Promise<void>,
+  nodes: readonly Region[] = regions,
 ): Promise<void> {
   const drawn = drawSplitPlan(1);
   const options = optionsFrom({ PLAN: "paid", LEADER_REGIONS: "wnam", FOLLOW_WRITERS: "off" });
   const world = new SplitWorld(1, false, {
     ...drawn,
-    ...{ options, shards, regions, nodes: regions.length, hasRelays: false, decay: null },
+    ...{ options, shards, regions: nodes, nodes: nodes.length, hasRelays: false, decay: null },
     network: { ...drawn.network, timeoutMs: options.electionTimeoutMs },
     disk: { ...drawn.disk, syncMsMin: 1, syncMsMax: 1 },
     clock: { ...drawn.clock, drift: 0, alarmLostAfterMs: 2_000 },

@@ -1,0 +1,49 @@
+import { isRefused } from "../../core/log/outcome.ts";
+import type { DatedReply } from "./request-codec.ts";
+import type { Answer, Failure, Reply, Request } from "./requests.ts";
+import type { Clocks } from "./time.ts";
+
+/** An isolate's own clock, and what it knows of the nodes' clocks. */
+interface Caller {
+  readonly clocks: Clocks;
+  readonly now: () => number;
+}
+
+/**
+ * Sends a request with its `beganAt` on the node's clock (decision 19). If the node refuses it because that
+ * time was missing or wrong, nothing has happened, and it is sent again with the corrected time.
+ */
+export async function askDated<R extends Request, A extends Answer>(
+  { clocks, now }: Caller,
+  node: string,
+  request: R,
+  timeoutMs: number,
+  send: (request: R, timeoutMs: number) => Promise<DatedReply<A> | Reply<Failure>>,
+): Promise<Reply<A | Failure>> {
+  const firstAt = now();
+  const isWrite = request.kind === "command" || request.kind === "commands";
+  const { beganAt = firstAt } = isWrite ? request : { beganAt: null };
+  const date = (): number | null => (beganAt === null ? null : clocks.there(node, beganAt));
+  for (let sentAt = firstAt; ; sentAt = now()) {
+    const leftMs = Math.max(0, timeoutMs - (sentAt - firstAt));
+    const stated = date();
+    const reply = await send(isWrite ? { ...request, beganAt: stated } : request, leftMs);
+    if (!("arrivedAt" in reply)) return reply;
+    clocks.heard(node, { sentAt, arrivedAt: reply.arrivedAt, answeredAt: now() });
+    if (beganAt === null || leftMs === 0 || !isAboutTime(reply.answer)) return reply;
+    // What counts is the time that this call stated, not whether its answer taught us anything. Suppose that
+    // two appends leave for the leader of a new shard, both without a time. The first answer shows its clock,
+    // and the second only confirms it. Unless we repeat that append too, the routing takes its refusal for a
+    // lost leader, and tries the other regions.
+    const corrected = date();
+    if (stated !== null && corrected !== null && corrected <= stated) return reply;
+  }
+}
+
+function isAboutTime(answer: Answer): boolean {
+  if (answer.kind === "failure") return answer.reason === "undated";
+  if (answer.kind === "outcomes") return answer.answers.every(isAboutTime);
+  return (
+    answer.kind === "outcome" && isRefused(answer.outcome) && answer.outcome.refusal.reason === "overtaken"
+  );
+}
