@@ -4,8 +4,18 @@ export const defaultEvents = 5_000;
 /** The same for a run with splits, whose events cost more. */
 export const splitEvents = 3_000;
 
+/** The three searches: the flag that chooses each, its events, and the program of its threads. */
+export const simulations = {
+  core: { flag: "", events: defaultEvents, program: "search-worker.ts" },
+  splits: { flag: " --splits", events: splitEvents, program: "splits/search-worker.ts" },
+  cluster: { flag: " --cluster", events: 2_000, program: "cluster/search-worker.ts" },
+};
+
+export type Simulation = keyof typeof simulations;
+
 /** The command that shows a finding again, step by step. */
-export function replayCommand(seed: number, events: number, hasSplits = false): string {
-  const length = events === (hasSplits ? splitEvents : defaultEvents) ? "" : ` --events ${events}`;
-  return `npm run sim --${hasSplits ? " --splits" : ""} --from ${seed} --seeds 1${length} --trace`;
+export function replayCommand(seed: number, events: number, simulation: Simulation = "core"): string {
+  const { flag, events: usual } = simulations[simulation];
+  const length = events === usual ? "" : ` --events ${events}`;
+  return `npm run sim --${flag} --from ${seed} --seeds 1${length} --trace`;
 }

@@ -5,9 +5,6 @@ import type { Run, Task } from "./summary.ts";
 export const seedsFrom = (from: number, count: number): readonly number[] =>
   Array.from({ length: count }, (_, i) => from + i);
 
-/** The program of a thread that simulates splits. */
-export const splitsProgram = new URL("./splits/search-worker.ts", import.meta.url);
-
 interface SearchOptions {
   readonly events: number;
   readonly jobs: number;

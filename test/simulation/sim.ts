@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
-import { defaultEvents, replayCommand, splitEvents } from "./replay-command.ts";
-import { search, seedsFrom, splitsProgram } from "./search.ts";
+import { defaultEvents, replayCommand, simulations, splitEvents } from "./replay-command.ts";
+import { search, seedsFrom } from "./search.ts";
 import { Summary } from "./summary.ts";
 
 const SEEDS = "1000";
@@ -12,9 +12,11 @@ Simulates one cluster for each seed, with its clients and faults, and checks eve
 struck. Exits with 1 if something was wrong, and says how to see that seed again.
 
   --splits       Simulates several shards that split, instead of one shard
+  --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
-  --events N     The events of a seed before its faults end (default ${defaultEvents}; with --splits ${splitEvents})
+  --events N     The events of a seed before its faults end (default ${defaultEvents};
+                 with --splits ${splitEvents}, with --cluster ${simulations.cluster.events})
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints all that happens, on one thread
   --first        Stops at the first finding
@@ -26,6 +28,7 @@ await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
     options: {
       splits: { type: "boolean", default: false },
+      cluster: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },
       events: { type: "string" },
@@ -34,20 +37,22 @@ await runProgram(USAGE, async () => {
       first: { type: "boolean", default: false },
     },
   });
+  const simulation = values.cluster ? "cluster" : values.splits ? "splits" : "core";
+  const { events, program } = simulations[simulation];
   const range = {
     from: natural("from", values.from),
     seeds: natural("seeds", values.seeds),
-    events: natural("events", values.events ?? String(values.splits ? splitEvents : defaultEvents)),
+    events: natural("events", values.events ?? String(events)),
   };
   const summary = new Summary();
-  const { trace: readable, splits, first: stopAtFirst } = values;
+  const { trace: readable, first: stopAtFirst } = values;
   const jobs = readable ? 1 : natural("jobs", values.jobs);
   const options = {
     events: range.events,
     jobs,
     stopAtFirst,
     readable,
-    ...(splits && { program: splitsProgram }),
+    program: new URL(program, import.meta.url),
   };
 
   await search(seedsFrom(range.from, range.seeds), options, (run) => {
@@ -56,7 +61,7 @@ await runProgram(USAGE, async () => {
     if (readable)
       console.log(`${lines.join("\n")}\nseed ${seed}: trace ${traceHash}, ${finding ?? "nothing found"}`);
     else if (finding !== null)
-      console.log(`seed ${seed}: ${finding}\n  ${replayCommand(seed, range.events, splits)}`);
+      console.log(`seed ${seed}: ${finding}\n  ${replayCommand(seed, range.events, simulation)}`);
   });
 
   console.log(summary.table());

@@ -1,11 +1,16 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
+import { clusterMutants } from "./cluster-mutants.ts";
 import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 
-test.each([...mutants, ...splitMutants, ...testedMutants, ...chaosMutants])(
+const clusterEdits = clusterMutants.flatMap((mutant) =>
+  [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })),
+);
+
+test.each([...clusterEdits, ...mutants, ...splitMutants, ...testedMutants, ...chaosMutants])(
   "the fault still applies: $name",
   ({ file, original, fault }) => {
     const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");

@@ -1,12 +1,18 @@
 import type { Plan } from "../world/plan.ts";
 
-/** A known fault, as a change of one text of the core. */
-export interface Mutant {
-  readonly name: string;
+/** A change of one text in the source. */
+export interface Edit {
   readonly file: string;
   /** Occurs exactly once in the file. */
   readonly original: string;
   readonly fault: string;
+}
+
+/** A known fault. */
+export interface Mutant extends Edit {
+  readonly name: string;
+  /** More edits, for a fault that gets through only if several barriers fail. */
+  readonly also?: readonly Edit[];
   /** For a rare fault: whether the simulator has a good chance to find it by this plan. The search skips other seeds. */
   readonly suits?: (plan: Plan) => boolean;
 }

@@ -3,10 +3,11 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
-import { defaultEvents, splitEvents } from "../replay-command.ts";
+import { simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
+import { clusterMutants } from "./cluster-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
@@ -32,10 +33,10 @@ const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
 async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<number>) {
   const runs: RunReport[] = [];
   // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
-  const [folder, events, jobs] = hasSplits(mutant)
-    ? ["splits", splitEvents, 1]
-    : ["", defaultEvents, availableParallelism()];
-  const program = join(directory, "test/simulation", folder, "search-worker.ts");
+  const jobs = hasSplits(mutant) ? 1 : availableParallelism();
+  const simulation = clusterMutants.includes(mutant) ? "cluster" : hasSplits(mutant) ? "splits" : "core";
+  const { events } = simulations[simulation];
+  const program = join(directory, "test/simulation", simulations[simulation].program);
   await search(seeds, { events, jobs, stopAtFirst: true, program }, (run) => runs.push(run));
   return { found: runs.find(({ finding }) => finding !== null), count: runs.length };
 }
@@ -53,7 +54,10 @@ async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
   const { found, count } = await searchIn(copy.directory, mutant, seeds).finally(takeOut);
   const text = found === undefined ? "nothing found" : `seed ${found.seed}: ${found.finding?.slice(0, 80)}`;
   console.log(`${mutant.name.padEnd(72)} ${String(count).padStart(5)}  ${text}`);
-  if (found === undefined) return false;
+  if (found === undefined) {
+    console.log(`  npm run sim:mutants -- --only "${RegExp.escape(mutant.name).replaceAll("\\x20", " ")}"`);
+    return false;
+  }
   const { found: without } = await searchIn(root, mutant, [found.seed]);
   if (without !== undefined) console.log(`  without the fault: ${without.finding}`);
   return without === undefined;
@@ -85,7 +89,7 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [...mutants, ...splitMutants];
+  const simulated = [...mutants, ...splitMutants, ...clusterMutants];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;

@@ -2,13 +2,14 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Mutant } from "./mutant.ts";
+import type { Edit, Mutant } from "./mutant.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** The parts that the simulator and the explorer need. */
 const simulated = [
   "package.json",
   "scripts/options.ts",
+  "dist/dashboard",
   "src",
   "test/simulation",
   "test/explore",
@@ -45,8 +46,14 @@ export class MutatedCopy {
 
   /** Puts a fault into the copy. Returns a function that takes it out again. */
   put(mutant: Mutant): () => void {
-    this.checkApplies(mutant);
-    const { file, original, fault } = mutant;
+    const undo = [mutant, ...(mutant.also ?? [])].map((edit) => this.#edit(mutant.name, edit));
+    return () => {
+      for (const takeOut of undo.toReversed()) takeOut();
+    };
+  }
+
+  #edit(name: string, { file, original, fault }: Edit): () => void {
+    this.checkApplies({ name, file, original, fault });
     const source = this.#source(file);
     const path = join(this.directory, file);
     writeFileSync(

@@ -5,6 +5,7 @@ import { BlocksMissing } from "../../../src/node/archive/reading.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type {
   Answer,
+  MetadataQuery,
   PageQuery,
   Query,
   QueryResult,
@@ -104,8 +105,12 @@ function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledge
   if (version === null || version.deleted) return "no log";
   const { log, records, state } = version;
   if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];
-  return query.kind === "metadata-list" ? metadataOf(version) : [log, records.length, state];
+  return query.kind === "metadata-list" ? metadataOf(version, query) : [log, records.length, state];
 }
 
-const metadataOf = ({ metadata }: Version): unknown =>
-  [...metadata].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, one]) => [key, one.version, [...one.value]]);
+const metadataOf = ({ metadata }: Version, { prefix, limit }: MetadataQuery): unknown =>
+  [...metadata]
+    .filter(([key]) => key.startsWith(prefix))
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .slice(0, limit)
+    .map(([key, one]) => [key, one.version, [...one.value]]);

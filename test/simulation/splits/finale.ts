@@ -12,12 +12,26 @@ import type { Ground } from "./clients.ts";
 import { Isolate } from "./isolate.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
+import type { Network } from "./network.ts";
 import type { Operator } from "./operator.ts";
+import type { SplitWorld } from "./world.ts";
 
 /** How long each part of the end may take, in election timeouts. */
 const patience = 200;
 
-/** Ends the faults. Then every slot must be served, every split must end, every faulty member must be replaced, and the histories must be linearizable. */
+export function endFaults(world: SplitWorld, network: Network): void {
+  world.healed = true;
+  network.barriers.clear();
+  network.hang = null;
+  for (const machine of network.machines) machine.heal();
+  world.say(() => "the faults are over");
+  for (const machine of network.machines) if (machine.hasDecayed) scrub(machine);
+}
+
+/**
+ * After the faults, every slot must be served, every split must end, every faulty member must be replaced,
+ * and the histories must be linearizable.
+ */
 export class Finale {
   readonly #ground: Ground;
   readonly #operator: Operator;
@@ -30,13 +44,7 @@ export class Finale {
   }
 
   async run(): Promise<void> {
-    const { world, network } = this.#ground;
-    world.healed = true;
-    network.barriers.clear();
-    network.hang = null;
-    for (const machine of network.machines) machine.heal();
-    world.say(() => "the faults are over");
-    for (const machine of network.machines) if (machine.hasDecayed) scrub(machine);
+    const { network } = this.#ground;
     await this.#until("all shards serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
     await this.#until("all splits end", () => this.#unrest());

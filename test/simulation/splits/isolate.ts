@@ -91,7 +91,7 @@ export class Isolate {
 }
 
 /** All nodes are set up before a Worker can know them. So the routing may only look at a node that has lost its storage. */
-function nodesOf(world: SplitWorld, network: Network): Nodes {
+export function nodesOf(world: SplitWorld, network: Network): Nodes {
   const never = (): never => {
     throw new Error("the Worker sets up a node");
   };

@@ -78,6 +78,10 @@ export class Ledger {
     return this.#versions.get(name)?.findLast((version) => version.index <= index) ?? null;
   }
 
+  history(name: string): readonly Version[] {
+    return this.#versions.get(name) ?? [];
+  }
+
   /** The newest version of an incarnation. */
   incarnation(log: number): Version | null {
     return this.#versions.get(this.#names.get(log) ?? "")?.findLast((one) => one.log === log) ?? null;

@@ -1,6 +1,7 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
+import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { BaseNetwork } from "../world/base-network.ts";
@@ -63,22 +64,35 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
   /** Calls `done` once; with null if no answer comes in time. */
   call(
     from: Machine | null,
+    to: NodeAddress,
+    request: Request,
+    terms: Terms,
+    done: (reply: Reply | null) => void,
+  ): void {
+    this.exchange(from, to, request, terms, done);
+  }
+
+  /** One request, and its reply with the time of its arrival. */
+  protected exchange(
+    from: Machine | null,
     { shard, id }: NodeAddress,
     request: Request,
     { timeoutMs, mayForward, knownIndex }: Terms,
-    done: (reply: Reply | null) => void,
+    done: (reply: DatedReply | null) => void,
   ): void {
     const world = this.#world;
     const to = this.machine(shard, id);
-    const settle = this.firstReply<Reply>(timeoutMs + world.timeoutMs / 2, (reply) => {
+    const settle = this.firstReply<DatedReply>(timeoutMs + world.timeoutMs / 2, (reply) => {
       world.say(() => `${from?.name ?? "Worker"} → ${to.name} ${shown(request)}: ${shown(reply?.answer)}`);
       done(reply);
     });
-    const arrive = (): void =>
+    const arrive = (): void => {
+      const arrivedAt = to.now();
       to.request(request, timeoutMs, mayForward, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
-        this.travel(to, from, () => settle({ answer, members, shards: node.identity?.shards }));
+        this.travel(to, from, () => settle({ answer, members, arrivedAt, shards: node.identity?.shards }));
       });
+    };
     const go = (): void => this.travel(from, to, arrive);
     // The platform never repeats a command. Calls between shards, and to new members, must bear it.
     if (from !== null && (from.shard !== shard || request.kind === "join")) this.#repeating(go);

@@ -45,12 +45,17 @@ export class Oracle {
 
   /** The newest incarnation of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
   find(name: string): Version | null {
+    return this.history(name).at(-1) ?? null;
+  }
+
+  /** All versions of a name, the oldest first. */
+  history(name: string): readonly Version[] {
     let slot = slotOf(name);
     for (let hops = 0; ; hops += 1) {
       require(hops <= shardsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
       const ledger = this.#owner(slot);
       const next = ledger.pointer(name);
-      if (next === null) return ledger.version(name);
+      if (next === null) return ledger.history(name);
       slot = next;
     }
   }
@@ -177,7 +182,9 @@ export class Oracle {
     for (const record of records.slice(logged.start)) {
       // Commands have no dates here, so a repeated creation can follow a deletion.
       const isNew = (logged.kind === "create" && !state.isAutoCreated) || !this.#records.has(record);
-      require(isNew, "exactly once", () => `record ${record} is stored again by ${where()}`);
+      // The real client may repeat an append after its log was deleted. Its own checker knows that rule.
+      require(isNew || this.#world.plan.hasRealClients, "exactly once", () =>
+        `record ${record} is stored again by ${where()}`);
       this.#records.add(record);
     }
     const end = before?.records.length ?? 0;

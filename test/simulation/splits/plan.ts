@@ -18,6 +18,8 @@ export interface SplitPlan extends Plan {
   readonly hasTurnover: boolean;
   /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
   readonly hasRelays: boolean;
+  /** Whether requests come from the real client, through the Worker (`../cluster/`). */
+  readonly hasRealClients: boolean;
   /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two instances. */
   readonly decay: "wipe" | "damage" | "both" | null;
   /** The most bytes that pad a record. */
@@ -67,6 +69,7 @@ function drawMildPlan(seed: number): SplitPlan {
     ambush: random.pick([0.2, 0.5, 0.8]),
     hasTurnover: false,
     hasRelays: false,
+    hasRealClients: false,
     decay: seed % 4 === 3 ? random.pick(["wipe", "both", "damage"] as const) : null,
     paddingMax: cause === "storage" ? 700 : 24,
   };

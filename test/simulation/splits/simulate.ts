@@ -6,7 +6,7 @@ import { Histories } from "../clients/history.ts";
 import type { Run } from "../summary.ts";
 import { startLulls } from "../world/lulls.ts";
 import { startClients } from "./clients.ts";
-import { Finale } from "./finale.ts";
+import { endFaults, Finale } from "./finale.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
@@ -18,12 +18,22 @@ import { SplitWorld } from "./world.ts";
 export async function simulateSplits(seed: number, events: number, readable = false): Promise<Run> {
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);
+  return judged(seed, world, network, () => play(world, network, events));
+}
+
+/** Plays a run to its end or to its first finding. */
+export async function judged(
+  seed: number,
+  world: SplitWorld,
+  network: Network,
+  run: () => Promise<void>,
+): Promise<Run> {
   const report = console.error;
   // Nodes tell an operator of damaged bytes.
-  console.error = () => {};
+  console.error = (error) => world.say(() => String(error?.stack ?? error));
   let finding: string | null = null;
   try {
-    await play(world, network, events);
+    await run();
     for (const { disk } of network.machines) disk.recycle();
   } catch (error) {
     finding = error instanceof Finding ? error.message : `no exception: ${(error as Error).stack}`;
@@ -63,6 +73,7 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   if (world.plan.hasRelays) world.spawn(new Relay(ground, operator).run());
   await world.runUntil(() => world.scheduler.events >= events);
   let isOver = false;
+  endFaults(world, network);
   const finale = new Finale(ground, operator).run().then(() => {
     isOver = true;
   });

@@ -9,7 +9,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
   const coverage: string[] = [];
   for (const seed of seeds) {
     const run = await simulateSplits(seed, splitEvents);
-    expect(run.finding, replayCommand(seed, splitEvents, true)).toBeNull();
+    expect(run.finding, replayCommand(seed, splitEvents, "splits")).toBeNull();
     coverage.push(...run.coverage.keys());
   }
   for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);

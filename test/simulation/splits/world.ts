@@ -63,8 +63,13 @@ export class SplitWorld implements Surroundings {
     return () => timer.cancel();
   };
 
+  /** Lets promises run before the next timer. Call it if code under test may have resolved its own. */
+  runPromises(): void {
+    this.#hasResolved = true;
+  }
+
   /** Lets work run beside the rest. Its error ends the run. */
-  spawn(work: Promise<void>): void {
+  spawn(work: Promise<unknown>): void {
     this.#hasResolved = true;
     work.catch((error: unknown) => this.#errors.push(error));
   }

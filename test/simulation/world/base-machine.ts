@@ -32,6 +32,8 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   readonly trace: RaftTrace | null;
   /** Counts the instances of the object in memory. */
   instance = 0;
+  /** Whether the node is handling an event. */
+  isInStep = false;
   protected node: Node | null = null;
   protected readonly haunting: Haunting;
   readonly #world: Surroundings;
@@ -74,7 +76,9 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** Runs one event in the node. Nothing happens while the machine is down. */
   step(input: Input): void {
     if (!this.isUp) return;
+    this.isInStep = true;
     const outcome = this.runAndCheck(input);
+    this.isInStep = false;
     // What was sent before a failed write still leaves. Only then does the platform end the object.
     this.#gate.open();
     if (outcome === "failed") this.crash(this.random() * this.#world.plan.nemesis.downMsMax);

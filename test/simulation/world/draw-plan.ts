@@ -7,12 +7,12 @@ const on = 0.5;
 
 const regions = ["weur", "enam", "apac"];
 
-/** Draws all that a seed decides before the run begins. */
-export function drawPlan(seed: number): Plan {
+/** Draws all that a seed decides before the run begins. All times scale with the election timeout. */
+export function drawPlan(seed: number, timeoutMs?: number): Plan {
   const random = new Random(seed);
   const rate = (max: number): number => (random.chance(on) ? random.float() * max : 0);
   const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 5]);
-  const electionTimeoutMs = random.between(50, 300);
+  const electionTimeoutMs = timeoutMs ?? random.between(50, 300);
   const every = (timeouts: number): number =>
     random.chance(on) ? electionTimeoutMs * timeouts * (0.3 + random.float()) : 0;
   const plan = {

@@ -1,7 +1,7 @@
 import type { Surroundings } from "./world.ts";
 
 /** The wall clock of every node begins near this. */
-const epochMs = 1_700_000_000_000;
+export const epochMs = 1_700_000_000_000;
 
 /** The precision of arithmetic on such large numbers. */
 const roundingMs = 0.001;

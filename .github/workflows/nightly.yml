@@ -1,0 +1,37 @@
+# Searches seeds that have never run, and checks that the simulations still find the known faults.
+# Each finding is printed with the command that replays it.
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  search:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: core
+            command: npm run sim -- --from "$FROM" --seeds 10000
+          - name: splits
+            command: npm run sim -- --splits --from "$FROM" --seeds 10000
+          - name: whole path
+            command: npm run sim -- --cluster --from "$FROM" --seeds 10000
+          - name: known faults
+            command: npm run sim:mutants
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci
+      - name: Choose seeds that no earlier run has had
+        run: echo "FROM=$((100000 + GITHUB_RUN_NUMBER * 10000))" >> "$GITHUB_ENV"
+      - run: ${{ matrix.command }}

@@ -1,0 +1,50 @@
+import { Connection } from "../../../src/client/connection.ts";
+import type { Log } from "../../../src/client/log.ts";
+import { Timberline } from "../../../src/client/timberline.ts";
+import type { Oracle } from "../splits/oracle.ts";
+import type { SplitWorld } from "../splits/world.ts";
+import type { Checker } from "./checker.ts";
+import type { Edge } from "./edge.ts";
+
+/** What the applications of a run share. */
+export interface Scene {
+  readonly world: SplitWorld;
+  readonly oracle: Oracle;
+  readonly checker: Checker;
+  /** The names of the logs. The first one is never closed or deleted. */
+  readonly names: string[];
+  /** A number that no other call of the run gets. */
+  readonly unique: () => number;
+  /** The records that a worker of a consumer has finished, each as its log and position. */
+  readonly consumed: Set<string>;
+}
+
+/** One turn of an application. */
+export interface Turn extends Scene {
+  readonly client: Timberline;
+  readonly connection: Connection;
+  readonly log: Log;
+  /** Where the log begins and ends just now, to aim at. */
+  readonly earliest: number;
+  readonly tail: number;
+}
+
+export type Workload = (turn: Turn) => Promise<unknown>;
+
+/** Lets an application with a client of its own repeat a workload, until the faults are over. */
+export async function runApplication(scene: Scene, edge: Edge, workload: Workload): Promise<void> {
+  const { world, oracle, names } = scene;
+  const { random, plan, scheduler } = world;
+  const options = { ...edge.clientOptions, retryForMs: random.pick([2_000, 60_000, 60_000]) };
+  const client = new Timberline(random.chance(0.15) ? { ...options, WebSocket: null } : options);
+  const connection = new Connection(options);
+  for (;;) {
+    const quietMs = Math.max(0, world.quietUntil - scheduler.now);
+    await world.sleep(quietMs + random.float() * plan.clients.thinkMsMax);
+    if (world.healed) return;
+    const log = client.log(random.pick(names));
+    const version = oracle.find(log.name);
+    const ends = { earliest: version?.state.earliest ?? 0, tail: version?.records.length ?? 0 };
+    await workload({ ...scene, ...ends, client, connection, log });
+  }
+}

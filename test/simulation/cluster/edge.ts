@@ -1,0 +1,121 @@
+import type { TimberlineOptions } from "../../../src/client/options.ts";
+import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
+import { Clocks, reportingSlow, type SlowCall } from "../../../src/protocol/transport/time.ts";
+import { createApi } from "../../../src/routing/context.ts";
+import { isolate } from "../../../src/routing/isolate.ts";
+import type { Nodes } from "../../../src/routing/world.ts";
+import { createApp } from "../../../src/worker/api/app.ts";
+import { require } from "../checks/finding.ts";
+import { nodesOf } from "../splits/isolate.ts";
+import type { SplitWorld } from "../splits/world.ts";
+import type { ClusterNetwork } from "./network.ts";
+import { SimulatedSocket, socketIn } from "./socket.ts";
+
+/** The production Worker in one region, and the way to it from the clients there. */
+export class Edge {
+  readonly #world: SplitWorld;
+  readonly #network: ClusterNetwork;
+  readonly #region: Region;
+  readonly #api = createApi({ ...isolate, nodes: () => this.#nodes });
+  readonly #app = createApp(this.#api);
+  #nodes: Nodes;
+  /** How to break each request in flight. */
+  readonly #inFlight = new Set<() => void>();
+
+  constructor(world: SplitWorld, network: ClusterNetwork, region: Region) {
+    this.#world = world;
+    this.#network = network;
+    this.#region = region;
+    this.#nodes = this.#connect();
+  }
+
+  /** Imports all routes. That takes real time, so it must be over before the simulated time begins. */
+  async load(): Promise<void> {
+    await this.#app.descriptions();
+  }
+
+  /** The isolate forgets all that it knew. Its clients lose their answers, but its calls may still arrive. */
+  restart(): void {
+    Object.assign(this.#api, createApi(this.#api.world));
+    this.#nodes = this.#connect();
+    for (const fail of this.#inFlight) this.#world.after(1, fail);
+  }
+
+  /** The options of a client in this region. */
+  get clientOptions(): TimberlineOptions {
+    const dial = (socket: SimulatedSocket, url: string) => this.#world.spawn(this.#dial(socket, url));
+    class ClientSocket extends SimulatedSocket {
+      constructor(url: string) {
+        super();
+        dial(this, url);
+      }
+    }
+    return {
+      url: "http://localhost",
+      fetch: (url, init) => this.#fetch(url, init),
+      WebSocket: ClientSocket as unknown as typeof WebSocket,
+    };
+  }
+
+  #connect(): Nodes {
+    const network = this.#network;
+    const clocks = new Clocks();
+    const watched = <T>(call: Promise<T>, timeoutMs: number, slow?: SlowCall): Promise<T> =>
+      call.finally(slow && reportingSlow(slow)(timeoutMs, () => {}));
+    return {
+      ...nodesOf(this.#world, network),
+      ask: (to, request, terms) =>
+        watched(network.ask(null, clocks, to, request, terms), terms.timeoutMs, terms.slow),
+      socket: (to, opening, timeoutMs, slow) =>
+        watched(network.openSocket(to, opening, timeoutMs), timeoutMs, slow),
+    };
+  }
+
+  /** A connection may break at any time, and its request still runs. */
+  #fetch(url: string, init: RequestInit): Promise<Response> {
+    const world = this.#world;
+    const { random, plan } = world;
+    const { promise, resolve, reject } = Promise.withResolvers<Response>();
+    let isBroken = false;
+    const fail = (): void => {
+      isBroken = true;
+      reject(new TypeError("fetch failed"));
+    };
+    const exchange = async (): Promise<void> => {
+      const isLate = world.strikes(plan.network.slow, "request late");
+      await world.sleep(random.float() * (isLate ? plan.network.slowMsMax : 10));
+      const response = await this.#serve(url, init);
+      this.#inFlight.delete(fail);
+      if (!isBroken && !init.signal?.aborted) return resolve(response);
+      socketIn(response)?.close();
+      await response.body?.cancel();
+    };
+    this.#inFlight.add(fail);
+    if (world.strikes(plan.network.lostResponse, "connection broken"))
+      world.after(random.float() * 100, fail);
+    world.spawn(exchange());
+    return promise;
+  }
+
+  async #serve(url: string, init: RequestInit): Promise<Response> {
+    const { regions, shards } = this.#world.plan;
+    const env = { LOCAL: "on", DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards) };
+    const request = new Request(url, { ...init, signal: null });
+    const response = await this.#app.fetch(Object.assign(request, { cf: locations[this.#region] }), env);
+    const describe = (): string => `${this.#region}: ${request.method} ${url}: ${response.status}`;
+    this.#world.say(describe);
+    require(![400, 421, 500].includes(response.status), "the Worker serves", describe);
+    return response;
+  }
+
+  async #dial(socket: SimulatedSocket, url: string): Promise<void> {
+    socket.accept();
+    const upgrade = this.#fetch(url.replace("ws", "http"), { headers: { Upgrade: "websocket" } });
+    const far = await upgrade.then(socketIn, () => null);
+    if (far === null) return socket.receive(null);
+    if (socket.readyState !== WebSocket.OPEN) return far.close();
+    this.#world.coverage.count("reached: a client opened a WebSocket");
+    socket.transmit = (frame) => (frame === null ? far.close() : far.send(frame));
+    far.pipeTo((frame) => socket.receive(frame));
+  }
+}

@@ -1,0 +1,50 @@
+import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import type { SplitPlan } from "../splits/plan.ts";
+import { drawPlan } from "../world/draw-plan.ts";
+import { Random } from "../world/random.ts";
+
+export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
+
+/**
+ * What a seed decides for a run of the whole path. The nodes have the timing of production, because the
+ * client and the Worker have it too. Each fault is off in about half of the runs (swarm testing).
+ */
+export function drawClusterPlan(seed: number): SplitPlan {
+  const random = new Random(seed ^ 0xc105);
+  const production = optionsFrom({ PLAN: random.pick(["free", "paid"]) });
+  const timeoutMs = production.electionTimeoutMs;
+  const plan = drawPlan(seed, timeoutMs);
+  const every = (timeouts: number, chance: number): number =>
+    random.chance(chance) ? timeoutMs * timeouts * (0.5 + random.float()) : 0;
+  const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5]);
+  const { network, disk, clock, nemesis, clients, options } = plan;
+  return {
+    ...plan,
+    nodes,
+    regions: regions.slice(0, nodes),
+    options: { ...production, archive: options.archive, trailingEntries: random.pick([3, 10_000]) },
+    network: { ...network, loss: network.loss / 6, slow: network.slow / 2, timeoutMs },
+    disk: { ...disk, syncMsMax: random.pick([1, 20]), stall: disk.stall / 2 },
+    // A node that nobody calls depends on its alarm alone.
+    clock: { ...clock, jumpEveryMs: clock.jumpEveryMs / 5, alarmMissing: 0, alarmLate: clock.alarmLate / 3 },
+    nemesis: {
+      ...nemesis,
+      crashEveryMs: every(2, 0.4),
+      crashAllEveryMs: every(5, 0.3),
+      evictEveryMs: every(0.7, 0.5),
+      ringEveryMs: every(1.5, 0.5),
+    },
+    clients: { ...clients, loss: clients.loss / 3, thinkMsMax: random.pick([300, 1_000, 3_000]) },
+    shards: random.pick([1, 1, 1, 2]),
+    cause: "hand",
+    splitEveryMs: every(4, 0.25),
+    transferEveryMs: every(2, 0.5),
+    changeEveryMs: every(6, 0.2),
+    ambush: 0.2,
+    hasTurnover: false,
+    hasRelays: false,
+    hasRealClients: true,
+    decay: random.chance(0.15) ? "both" : null,
+    paddingMax: 0,
+  };
+}

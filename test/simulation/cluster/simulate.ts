@@ -1,0 +1,99 @@
+import { Timberline } from "../../../src/client/timberline.ts";
+import { require } from "../checks/finding.ts";
+import { Histories } from "../clients/history.ts";
+import { endFaults, Finale } from "../splits/finale.ts";
+import { Nemesis } from "../splits/nemesis.ts";
+import { Operator } from "../splits/operator.ts";
+import { bootstrap, judged } from "../splits/simulate.ts";
+import { SplitWorld } from "../splits/world.ts";
+import type { Run } from "../summary.ts";
+import { startLulls } from "../world/lulls.ts";
+import { runApplication, type Scene } from "./application.ts";
+import { Checker } from "./checker.ts";
+import { Edge } from "./edge.ts";
+import { simulateGlobals } from "./globals.ts";
+import { ClusterNetwork } from "./network.ts";
+import { drawClusterPlan, regions } from "./plan.ts";
+import { isPageOf, readers } from "./readers.ts";
+import { writers } from "./writers.ts";
+
+/** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader, ms. */
+const drainMs = 45_000;
+/** How long the end of a run may take, ms. */
+const endMsMax = 1_800_000;
+
+/**
+ * Runs the whole path for about `events` events: the real client, Worker, routing, nodes and storage, on a
+ * simulated clock, network and disk. Then it ends the faults, and judges what the applications saw.
+ */
+export async function simulateCluster(seed: number, events: number, readable = false): Promise<Run> {
+  const world = new SplitWorld(seed, readable, drawClusterPlan(seed));
+  const network = new ClusterNetwork(world);
+  const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
+  for (const edge of edges) await edge.load();
+  const restoreGlobals = simulateGlobals(world);
+  return judged(seed, world, network, () => play(world, network, edges, events)).finally(restoreGlobals);
+}
+
+async function play(world: SplitWorld, network: ClusterNetwork, edges: readonly Edge[], events: number) {
+  const { random, scheduler, plan } = world;
+  bootstrap(world, network);
+  const scene = sceneOf(world, network);
+  const applications = Promise.all(
+    drawWorkloads(world).map((workload) => runApplication(scene, random.pick(edges), workload)),
+  );
+  world.spawn(applications);
+  const operator = new Operator(world, network);
+  operator.start();
+  startLulls(world);
+  new Nemesis(world, network, operator).start();
+  world.repeat(plan.nemesis.supersedeEveryMs, () => {
+    world.coverage.count("fault: a Worker restarts");
+    random.pick(edges).restart();
+  });
+  await world.runUntil(() => scheduler.events >= events);
+
+  let isOver = false;
+  const end = async (): Promise<void> => {
+    endFaults(world, network);
+    await applications;
+    await world.sleep(drainMs);
+    await new Finale({ world, network, histories: new Histories() }, operator).run();
+    await readBack(scene, new Timberline(random.pick(edges).clientOptions));
+    scene.checker.finish();
+    isOver = true;
+  };
+  const deadline = scheduler.now + endMsMax;
+  world.spawn(end());
+  await world.runUntil(() => isOver || scheduler.now > deadline);
+  require(isOver, "the run ends", () => "a call of the client never returns");
+}
+
+function sceneOf(world: SplitWorld, { oracle }: ClusterNetwork): Scene {
+  const { random } = world;
+  const names = Array.from({ length: random.between(1, 3) }, (_, at) => `log-${at}-${random.below(100)}`);
+  let last = 0;
+  const unique = (): number => ++last;
+  return { world, oracle, names, unique, checker: new Checker(world, oracle), consumed: new Set() };
+}
+
+/** A random subset of the workloads, some of them twice. Plain appends are always on: they create the logs. */
+function drawWorkloads({ random }: SplitWorld) {
+  return Object.entries({ ...writers, ...readers })
+    .filter(([name]) => name === "appends" || random.chance(0.4))
+    .flatMap(([, workload]) => (random.chance(0.4) ? [workload, workload] : [workload]));
+}
+
+/** Reads the final logs through the client, byte for byte. */
+async function readBack({ names, oracle, checker }: Scene, client: Timberline): Promise<void> {
+  for (const name of names) {
+    const final = oracle.find(name);
+    if (final === null || final.deleted) continue;
+    for (let from: number = final.state.earliest; from < final.records.length; ) {
+      const read = () => client.log(name).page({ from });
+      const page = await checker.read(name, read, (one, version) => isPageOf(one, version, from));
+      require(page !== null, "all logs are read", () => `${name} can't be read from ${from}`);
+      from = page.next;
+    }
+  }
+}

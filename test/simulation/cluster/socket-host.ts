@@ -1,0 +1,103 @@
+import type { Node } from "../../../src/node/node.ts";
+import { Sockets } from "../../../src/node/sessions/sockets.ts";
+import { pingText, pongText } from "../../../src/protocol/sessions/messages.ts";
+import type { Machine } from "../splits/machine.ts";
+import type { SplitWorld } from "../splits/world.ts";
+import { type Frame, type SimulatedSocket, socketIn } from "./socket.ts";
+
+/** The network, as far as sockets need it. Null stands for a Worker. */
+interface Connections {
+  connection(
+    from: Machine | null,
+    to: Machine | null,
+    arrive: (frame: Frame) => void,
+  ): (frame: Frame) => void;
+}
+
+/** Small pages, so that a live reader needs several to catch up. */
+const fanOutOptions = { pageRecords: 5, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
+
+/** The platform's side of one object's WebSockets, around the production `Sockets`. A restart breaks them. */
+export class SocketHost {
+  readonly #machine: Machine;
+  readonly #world: SplitWorld;
+  readonly #network: Connections;
+  #sockets: Sockets | null = null;
+  /** The direction from the node to the other end, for each open socket. */
+  readonly #outbound = new Map<SimulatedSocket, (frame: Frame) => void>();
+  #onAccept: (socket: SimulatedSocket) => void = () => {};
+
+  constructor(machine: Machine, world: SplitWorld, network: Connections) {
+    this.#machine = machine;
+    this.#world = world;
+    this.#network = network;
+    machine.listener = { stepped: () => this.#stepped(), ended: () => this.#ended() };
+  }
+
+  /** Handles an upgrade. A machine that is down does not respond. */
+  open(opening: string, respond: (response: Response) => void): void {
+    const machine = this.#machine;
+    machine.step((node) => {
+      this.#sockets ??= this.#load(node);
+      let far: SimulatedSocket | null = null;
+      let near: SimulatedSocket | null = null;
+      const outbound = this.#network.connection(machine, null, (frame) => far?.receive(frame));
+      this.#onAccept = (socket) => {
+        near = socket;
+        this.#outbound.set(socket, outbound);
+        socket.transmit = (frame) => machine.leave(() => outbound(frame));
+        socket.pipeTo((frame) => this.#received(socket, frame));
+      };
+      const response = this.#sockets.open(new Request(`https://node/?${new URLSearchParams({ opening })}`));
+      far = socketIn(response);
+      if (far !== null)
+        far.transmit = this.#network.connection(null, machine, (frame) => near?.receive(frame));
+      machine.leave(() => respond(response));
+    });
+  }
+
+  #received(socket: SimulatedSocket, frame: Frame): void {
+    const outbound = this.#outbound.get(socket);
+    const ofRuntime = socket as unknown as WebSocket;
+    if (outbound === undefined) return;
+    // The runtime answers pings without the object.
+    if (frame === pingText) outbound(pongText);
+    else if (frame !== null) this.#machine.step(() => this.#sockets?.message(ofRuntime, String(frame)));
+    else {
+      this.#outbound.delete(socket);
+      this.#machine.step(() => this.#sockets?.gone(ofRuntime));
+    }
+  }
+
+  #load(node: Node): Sockets {
+    const machine = this.#machine;
+    const { instance } = machine;
+    const state = {
+      getWebSockets: () => [],
+      acceptWebSocket: (socket: SimulatedSocket) => this.#onAccept(socket),
+      setWebSocketAutoResponse: () => {},
+    } as unknown as DurableObjectState;
+    // The promises of a lost instance still run here, but they must not reach the next instance.
+    const guard = (run: () => void): void => {
+      if (machine.instance !== instance) return;
+      if (machine.isInStep) run();
+      else machine.step(run);
+    };
+    return new Sockets({ state, env: {}, node, host: machine, guard, fanOutOptions });
+  }
+
+  #stepped(): void {
+    if (this.#sockets === null) return;
+    this.#sockets.settled();
+    this.#world.runPromises();
+  }
+
+  #ended(): void {
+    this.#sockets = null;
+    for (const [socket, outbound] of this.#outbound) {
+      socket.readyState = WebSocket.CLOSED;
+      outbound(null);
+    }
+    this.#outbound.clear();
+  }
+}

@@ -1,0 +1,65 @@
+/** A message, or null for the end of the connection. */
+export type Frame = string | Uint8Array | null;
+
+type Listener = (event: { readonly data: Frame }) => void;
+
+/** One end of a WebSocket, with the methods that the client, the Worker and a node use. */
+export class SimulatedSocket {
+  readyState: number = WebSocket.OPEN;
+  /** Carries a frame to the other end. Whoever connects the ends sets it. */
+  transmit: (frame: Frame) => void = () => {};
+  readonly #listeners: Record<string, Listener[]> = {};
+  /** The frames that arrived before `accept`. */
+  #early: Frame[] | null = [];
+  #attachment: unknown = null;
+
+  accept(): void {
+    const early = this.#early ?? [];
+    this.#early = null;
+    for (const frame of early) this.receive(frame);
+  }
+
+  addEventListener(type: string, listener: Listener): void {
+    this.#listeners[type] = [...(this.#listeners[type] ?? []), listener];
+  }
+
+  send(message: NonNullable<Frame>): void {
+    if (this.readyState === WebSocket.OPEN) this.transmit(message);
+  }
+
+  close(): void {
+    if (this.readyState !== WebSocket.OPEN) return;
+    this.readyState = WebSocket.CLOSING;
+    this.transmit(null);
+  }
+
+  receive(frame: Frame): void {
+    this.#early?.push(frame);
+    if (this.#early !== null || this.readyState === WebSocket.CLOSED) return;
+    if (frame === null) {
+      this.close();
+      this.readyState = WebSocket.CLOSED;
+    }
+    const type = frame === null ? "close" : "message";
+    for (const listener of this.#listeners[type] ?? []) listener({ data: frame });
+  }
+
+  /** Accepts the socket, and passes all its frames to `take`. */
+  pipeTo(take: (frame: Frame) => void): void {
+    for (const type of ["message", "close"]) this.addEventListener(type, ({ data }) => take(data));
+    this.accept();
+  }
+
+  serializeAttachment(value: unknown): void {
+    this.#attachment = structuredClone(value);
+  }
+
+  deserializeAttachment(): unknown {
+    return structuredClone(this.#attachment);
+  }
+}
+
+/** The socket of an upgrade. Null: the response is not one. */
+export function socketIn({ webSocket }: { readonly webSocket: unknown }): SimulatedSocket | null {
+  return webSocket instanceof SimulatedSocket ? webSocket : null;
+}

@@ -1,0 +1,74 @@
+import type { Mutant } from "./mutant.ts";
+
+const toLeader = "src/routing/to-leader.ts";
+
+const everyRefusalIsDefinite = {
+  file: toLeader,
+  original: "settlesEarlierAttempts(outcome.refusal.reason, outcome.refusal)",
+  fault: '!["stale-producer-epoch", "overtaken", "moved"].includes(outcome.refusal.reason)',
+};
+
+const numberIsReused = {
+  file: "src/client/appending.ts",
+  original: "this.#free.push({ id: batch.id, epoch: batch.epoch + 1, seq: 0 });",
+  fault: "this.#free.push(batch);",
+};
+
+/** Known faults in the client, the Worker and the routing. The simulation of the whole path must find them. */
+export const clusterMutants: readonly Mutant[] = [
+  {
+    name: "whole path: a hedge's refusal is definite, and its number is used again",
+    ...everyRefusalIsDefinite,
+    also: [
+      {
+        file: toLeader,
+        original: "producer === null || expectedSeq !== null || fencingToken !== null",
+        fault: "producer === null",
+      },
+      { ...numberIsReused, fault: 'if (!isProblem(error, "outcome-unknown")) this.#free.push(batch);' },
+    ],
+  },
+  { name: "whole path: the client reuses a number after an unknown outcome", ...numberIsReused },
+  {
+    name: "whole path: a position beyond the tail counts as a final refusal",
+    file: "src/protocol/transport/settling.ts",
+    original: '"sequence-mismatch": hasTailPassed',
+    fault: '"sequence-mismatch": true',
+  },
+  {
+    name: "whole path: the client forgets an attempt that got no answer",
+    file: "src/client/connection.ts",
+    original: "history.isUncertain = isUncertain;",
+    fault: "history.isUncertain = false;",
+  },
+  {
+    name: "whole path: a producer forgets the batches of a broken session",
+    file: "src/client/delivery.ts",
+    original: "batch.isUncertain = true;",
+    fault: "batch.isUncertain = false;",
+  },
+  {
+    name: "whole path: a live reader goes on at its last record",
+    file: "src/client/live-reader.ts",
+    original: "(update.at(-1)?.seq ?? this.#next - 1) + 1",
+    fault: "update.at(-1)?.seq ?? this.#next",
+  },
+  {
+    name: "whole path: the Worker calls a snapshot refused because its trim was",
+    file: "src/worker/api/logs/app-snapshot.ts",
+    original: "{ ...ctx.call, mayHaveHappened: true }",
+    fault: "{ ...ctx.call }",
+  },
+  {
+    name: "whole path: the routing repeats an append without a producer",
+    file: "src/routing/attempts.ts",
+    original: "return command.producer !== null;",
+    fault: "return true;",
+  },
+  {
+    name: "whole path: the routing makes every read local",
+    file: "src/routing/context.ts",
+    original: "  consistency,\n  minIndex",
+    fault: '  consistency: "local",\n  minIndex',
+  },
+];
