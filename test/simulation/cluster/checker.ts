@@ -16,7 +16,7 @@ export interface Intent<T> {
   /** How many versions the log had when the call's producer began. An ended producer repeats its error. */
   readonly since?: number;
   /** What must be true of the log just before it takes effect. */
-  readonly condition?: (before: Version) => boolean;
+  readonly condition?: (before: Version | null) => boolean;
   /** Whether the log is as the result says. That must be so at some moment of the call. */
   readonly matches: (result: T, version: Version) => boolean;
 }
@@ -24,6 +24,8 @@ export interface Intent<T> {
 interface Write extends Omit<Intent<never>, "matches"> {
   /** The name of its problem, if the client said that nothing happened. */
   refusal: string | null;
+  /** How many versions the log had when the call began. */
+  readonly began: number;
   /** The incarnations that were deleted while the client was still trying. */
   deleted: readonly number[];
 }
@@ -46,7 +48,7 @@ export class Checker {
   /** Runs a write. Null: it was refused, or its outcome is unknown. */
   async write<T>(intent: Intent<T>, call: () => Promise<T>): Promise<T | null> {
     const { log, effects, matches } = intent;
-    const write: Write = { ...intent, refusal: null, deleted: [] };
+    const write: Write = { ...intent, began: this.#oracle.history(log).length, refusal: null, deleted: [] };
     this.#writes.push(write);
     const { result, versions } = await this.#run(log, effects.join(", "), call, intent.since);
     write.deleted = versions.slice(1).flatMap((one) => (one?.deleted ? [one.log] : []));
@@ -89,16 +91,12 @@ export class Checker {
       for (const [at, version] of history.entries()) {
         const before = history[at - 1] ?? null;
         for (const effect of effectsOf(before, version)) {
-          const causes = writes.filter(({ effects }) => effects.includes(effect));
+          const asked = writes.filter(({ effects, began }) => began <= at && effects.includes(effect));
+          const causes = asked.filter((one) => one.refusal === null || isForgotten(one, version));
           const where = (): string => `${effect} in ${log}, at index ${version.index}`;
-          // A deleted log forgets its producers, so no retry can learn what it held (guarantees.md).
-          const isExcused = (write: Write): boolean =>
-            isRecord(effect) && write.deleted.includes(version.log);
-          require(causes.some(
-            (one) => one.refusal === null || isExcused(one),
-          ), "refused means never stored", () => `${where()}, after ${causes.map(({ refusal }) => refusal)}`);
-          require(before === null ||
-            causes.some((one) => one.condition?.(before) ?? true), "conditions hold", where);
+          require(causes.length > 0, "refused means never stored", () =>
+            `${where()}, after ${asked.map(({ refusal }) => refusal)}`);
+          require(causes.some((one) => one.condition?.(before) ?? true), "conditions hold", where);
           require(!isRecord(effect) || stored.get(effect) !== version.log, "stored once", where);
           stored.set(effect, version.log);
         }
@@ -125,6 +123,14 @@ export class Checker {
       `${what} in ${log} got ${result}`);
     return { result, versions };
   }
+}
+
+/**
+ * Whether an append was stored in a log that was then deleted, and its retry was refused by the next log of
+ * that name. The new log knows nothing of the old one's producers (guarantees.md).
+ */
+function isForgotten({ refusal, deleted }: Write, { log }: Version): boolean {
+  return (refusal === "sequence-mismatch" || refusal === "log-closed") && deleted.includes(log);
 }
 
 /** For `catch`. Any other error than a problem is a defect. */

@@ -23,9 +23,9 @@ function appending(log: string, records: readonly number[], options: AppendOptio
     log,
     effects: records.map(recordEffect),
     condition: (before) =>
-      !before.state.closed &&
-      (expectedSeq === undefined || expectedSeq === before.records.length) &&
-      (fencingToken === undefined || fencingToken === before.state.fencingToken),
+      !before?.state.closed &&
+      (expectedSeq === undefined || expectedSeq === (before?.records.length ?? 0)) &&
+      (fencingToken === undefined || fencingToken === before?.state.fencingToken),
     matches: ({ start, end }, version) => isDeepStrictEqual(version.records.slice(start, end), records),
   };
 }
@@ -42,8 +42,9 @@ function change<T>(
   effect: string,
   call: () => Promise<T>,
   matches: Intent<T>["matches"],
+  condition: Intent<T>["condition"] = () => true,
 ) {
-  return checker.write({ log: log.name, effects: [effect], matches }, call);
+  return checker.write({ log: log.name, effects: [effect], matches, condition }, call);
 }
 
 /** Everything that a client can write. */
@@ -82,7 +83,8 @@ export const writers: Readonly<Record<string, Workload>> = {
     const writes: Promise<RecordPosition | null>[] = [];
     for (const record of Array.from({ length: random.between(2, 10) }, unique)) {
       const matches = ({ seq }: RecordPosition, version: Version) => version.records[seq] === record;
-      const intent = { ...appending(log.name, [record], { fencingToken }), matches, since };
+      const terms = { fencingToken, expectedSeq: writes.length === 0 ? expectedSeq : undefined };
+      const intent = { ...appending(log.name, [record], terms), matches, since };
       const write = checker.write(intent, () => producer.append({ bytes: bytesOf(record) }));
       writes.push(write);
       world.spawn(write);
@@ -104,6 +106,7 @@ export const writers: Readonly<Record<string, Workload>> = {
       `fence ${token}`,
       () => turn.log.fence(token, options),
       (_, { state }) => state.fencingToken === token,
+      (before) => options.expected === undefined || options.expected === before?.state.fencingToken,
     );
   },
 
@@ -190,9 +193,15 @@ export const writers: Readonly<Record<string, Workload>> = {
     const present = consumerOf(oracle.find(log.name), CURSOR)?.version ?? 0;
     const expected = world.random.chance(0.5) ? present : undefined;
     const write = () => log.consumer(CURSOR).write({ position }, expected);
-    return change(turn, `move ${position}`, write, (moved, version) => {
-      const stored = consumerOf(version, CURSOR);
-      return stored?.position === position && stored.version === moved.version;
-    });
+    return change(
+      turn,
+      `move ${position}`,
+      write,
+      (moved, version) => {
+        const stored = consumerOf(version, CURSOR);
+        return stored?.position === position && stored.version === moved.version;
+      },
+      (before) => expected === undefined || expected === (consumerOf(before, CURSOR)?.version ?? 0),
+    );
   },
 };

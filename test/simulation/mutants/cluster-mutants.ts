@@ -54,10 +54,10 @@ export const clusterMutants: readonly Mutant[] = [
     fault: "update.at(-1)?.seq ?? this.#next",
   },
   {
-    name: "whole path: the Worker calls a snapshot refused because its trim was",
-    file: "src/worker/api/logs/app-snapshot.ts",
-    original: "{ ...ctx.call, mayHaveHappened: true }",
-    fault: "{ ...ctx.call }",
+    name: "whole path: the Worker drops the fencing token of an append",
+    file: "src/worker/api/logs/append.ts",
+    original: "query.fencing_token ?? null",
+    fault: "null",
   },
   {
     name: "whole path: the routing repeats an append without a producer",
