@@ -194,6 +194,9 @@ export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
  */
 const epochsEach = 1_000;
 
+/** How many epochs a producer chooses from when it takes over: as many as a second has. */
+const takeOverEpochs = 1_000 * epochsEach;
+
 /** Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these batches. */
 export class Sequencer {
   readonly #identity: ProducerIdentity;
@@ -229,10 +232,19 @@ export class Sequencer {
     this.#hasStored = true;
   }
 
-  /** Numbers all batches again, in the epoch after `epoch`. */
-  renew(epoch = this.#epoch): void {
-    this.#epoch = epoch + 1;
+  /** Numbers all batches again, in the next epoch. */
+  renew(): void {
+    this.#epoch += 1;
     this.#seq = 0;
+  }
+
+  /**
+   * Goes on in a random epoch after a predecessor's. Suppose that two producers take over at once, and both
+   * choose the next epoch. The log would take the batches of the second for retries of the first.
+   */
+  takeOver(epoch: number): void {
+    this.#epoch = epoch + Math.floor(Math.random() * takeOverEpochs);
+    this.renew();
   }
 
   /**

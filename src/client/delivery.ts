@@ -268,7 +268,7 @@ export class Delivery {
       // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
       sequencer.renew();
     } else if (isProblem(error, "stale-producer-epoch") && sequencer.isOfPredecessor(error.problem.epoch)) {
-      sequencer.renew(error.problem.epoch);
+      sequencer.takeOver(error.problem.epoch);
     } else {
       throw error;
     }

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
+import { Sequencer } from "../../src/client/backlog.ts";
 import { OutcomeUnknownError, TimberlineError } from "../../src/client/errors.ts";
 import type { Producer } from "../../src/client/producer.ts";
 import { inTime } from "./in-time.ts";
@@ -334,6 +335,16 @@ describe("a producer with a name", () => {
     vi.setSystemTime(Date.now() - 3_600_000);
     expect(await append(log.producer(single), 2)).toEqual([1]);
     expect(await append(old, 3)).toEqual([stale]);
+  });
+
+  it("shares no number with another one that follows the same predecessor", () => {
+    const epochs = Array.from({ length: 5 }, () => {
+      const sequencer = new Sequencer({ name: "importer" });
+      sequencer.takeOver(1_000);
+      return sequencer.batch(0).epoch;
+    });
+    expect(Math.min(...epochs)).toBeGreaterThan(1_000);
+    expect(new Set(epochs).size).toBeGreaterThan(3);
   });
 
   it("needs one that the server takes", () => {

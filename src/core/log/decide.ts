@@ -247,7 +247,11 @@ function decideFork(
   // Records that the source has inherited may have no media type.
   const { contentType } = command.batch === null ? settings : command.settings;
   if (contentType !== source.state.contentType)
-    return refuse({ reason: "content-type-mismatch", contentType: source.state.contentType });
+    return refuse({
+      reason: "content-type-mismatch",
+      contentType: source.state.contentType,
+      source: asked.sourceName,
+    });
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };

@@ -122,7 +122,12 @@ export type Refusal =
   /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }
   | { readonly reason: "log-closed"; readonly tail: Seq }
-  | { readonly reason: "content-type-mismatch"; readonly contentType: string | null }
+  /** `source`: the type is that of this log, the source of a fork. */
+  | {
+      readonly reason: "content-type-mismatch";
+      readonly contentType: string | null;
+      readonly source?: string;
+    }
   /** The writer's sequence is not greater than the log's last one. */
   | { readonly reason: "writer-sequence-regression"; readonly writerSeq: string }
   /** `expectedSeq` was not the tail. */

@@ -24,9 +24,11 @@ const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = 
 
   // The leader looks for a producer's batch before it checks these, and none of them can be undone.
   "log-closed": true,
-  "content-type-mismatch": true,
   "writer-sequence-regression": true,
   "sequence-mismatch": hasTailPassed,
+
+  // A log keeps its type. But the source of a fork can be replaced, which does not overtake the fork.
+  "content-type-mismatch": (facts) => !("source" in facts),
 
   // This one says that the earlier attempt was stored.
   "batch-trimmed": true,

@@ -95,7 +95,7 @@ function tooLarge(bytesMax: number): Problem {
 
 /** Not `invalid-body`, which says that no attempt can succeed: an earlier one may have arrived whole. */
 function cutOff(cause?: unknown): Problem {
-  return new Problem("invalid-request", "The body was cut off.", { cause });
+  return new Problem("invalid-request", "The body was cut off.", { cause, headers: { "Retry-After": "1" } });
 }
 
 /** How much of an unwanted body is read and dropped, bytes. */

@@ -114,7 +114,7 @@ describe("a fork", () => {
     });
     const other = { ...forkOf("a", "f"), settings: told({ contentType: "text/plain" }) };
     expect(decideAfter(source, other)).toEqual(
-      refused({ reason: "content-type-mismatch", contentType: null }),
+      refused({ reason: "content-type-mismatch", contentType: null, source: "a" }),
     );
   });
 
@@ -123,7 +123,7 @@ describe("a fork", () => {
     const { count, records } = appendTo("f");
     const batch = { count, records };
     expect(decideAfter(typed, { ...forkOf("a", "f"), batch })).toEqual(
-      refused({ reason: "content-type-mismatch", contentType: "application/json" }),
+      refused({ reason: "content-type-mismatch", contentType: "application/json", source: "a" }),
     );
     const settings = told({ contentType: "application/json" });
     expect(decideAfter(typed, { ...forkOf("a", "f"), batch, settings }).kind).toBe("propose");
