@@ -14,7 +14,7 @@ const smallChunksMax = 4_096;
 
 /**
  * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
- * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-request` if it was cut off.
+ * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-request` (cut off).
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
   const encoding = request.headers.get("Content-Encoding");

@@ -77,7 +77,7 @@ function sceneOf(world: SplitWorld, { oracle }: ClusterNetwork): Scene {
   return { world, oracle, names, unique, checker: new Checker(world, oracle), consumed: new Set() };
 }
 
-/** A random subset of the workloads, some of them twice. Plain appends are always on: they create the logs. */
+/** A random subset of the workloads, some twice. Plain appends are always on: they create the logs. */
 function drawWorkloads({ random }: SplitWorld) {
   return Object.entries({ ...writers, ...readers })
     .filter(([name]) => name === "appends" || random.chance(0.4))

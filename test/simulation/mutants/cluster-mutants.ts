@@ -14,7 +14,7 @@ const numberIsReused = {
   fault: "this.#free.push(batch);",
 };
 
-/** Known faults in the client, the Worker and the routing. The simulation of the whole path must find them. */
+/** Known faults in the client, the Worker and the routing. The simulation of the whole path finds them. */
 export const clusterMutants: readonly Mutant[] = [
   {
     name: "whole path: a hedge's refusal is definite, and its number is used again",
