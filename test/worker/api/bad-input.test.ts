@@ -166,7 +166,7 @@ describe("a body that is refused:", () => {
 
   test.each(["1", "1000"])("one of another length than its Content-Length: %s", async (length) => {
     expect(await api.append("a", valid, { "Content-Length": length })).toMatchObject(
-      problem(400, "invalid-body"),
+      problem(400, "invalid-request"),
     );
   });
 
@@ -217,7 +217,7 @@ describe("a body that is refused:", () => {
         controller.error(new Error("reset"));
       },
     });
-    expect(await api.append("a", stream)).toMatchObject(problem(400, "invalid-body"));
+    expect(await api.append("a", stream)).toMatchObject(problem(400, "invalid-request"));
   });
 
   test("one that does not arrive in time", async () => {
