@@ -57,8 +57,9 @@ describe("the client", () => {
   test("has no code of the server, and nothing of Node", async () => {
     const { metafile } = await bundled();
     const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
-    expect(files.filter((path) => dirname(path) !== "timberline/dist/client")).toEqual([
+    expect(files.filter((path) => dirname(path) !== "timberline/dist/client").sort()).toEqual([
       "timberline/dist/core/soft-invariant.js",
+      "timberline/dist/protocol/transport/settling.js",
     ]);
   });
 
