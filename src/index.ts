@@ -11,7 +11,7 @@ export { type TimberlineOptions, timberline } from "./worker/timberline.ts";
 export {
   default,
   TimberlineCache,
-  TimberlineDispatcher,
   TimberlineNode,
+  TimberlineRunner,
   TimberlineService,
 } from "./worker.ts";

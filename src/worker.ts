@@ -1,8 +1,8 @@
 import type { Env } from "./protocol/platform/env.ts";
 import { wholeApp } from "./worker/timberline.ts";
 
-export { TimberlineDispatcher } from "./dispatcher/dispatcher.ts";
 export { TimberlineNode } from "./node/timberline-node.ts";
+export { TimberlineRunner } from "./runner/timberline-runner.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { TimberlineService } from "./worker/service.ts";
 

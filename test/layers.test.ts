@@ -90,7 +90,7 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
 
 test("only two files take objects from the bindings, so that no call leaves the jurisdiction", () => {
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
-  const takes = /\.(NODES|DISPATCHERS)\b|\{[^{}]*\b(NODES|DISPATCHERS)\b[^{}]*\} =/;
+  const takes = /\.(NODES|RUNNERS)\b|\{[^{}]*\b(NODES|RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",

@@ -24,8 +24,6 @@ export interface ClusterStatus {
   readonly overload?: ShardOverload | undefined;
   /** The limit that keeps nodes from answering. */
   readonly accountLimit?: AccountLimit | undefined;
-  /** Subscriptions that need attention, the worst first, at most ten in each state. Null: their Durable Object did not answer. */
-  readonly unhealthySubscriptions: readonly UnhealthySubscription[] | null;
   /** The newest known configuration; null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
   /** Whether leadership moves to the region where most appends enter. */
@@ -78,18 +76,6 @@ export interface ShardSplit {
   readonly stepMs: number;
   /** The nodes of the new shard that the leader waits for. */
   readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
-}
-
-/** A subscription that needs attention, such as `{ id: "mailer", state: "failing", durationMs: 60_000 }`. */
-export interface UnhealthySubscription {
-  readonly id: string;
-  /**
-   * `stopped`: it has failed too often, so only new records wake it. `failing`: it is tried again. `waiting`: no worker has claimed
-   * its wake for ten minutes.
-   */
-  readonly state: "stopped" | "failing" | "waiting";
-  /** How long it has been failing or waiting, ms. */
-  readonly durationMs: number;
 }
 
 /** Why a shard does not split by itself, although it needs relief. */

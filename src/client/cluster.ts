@@ -87,7 +87,7 @@ export class Cluster {
   }
 
   /**
-   * The tenants that have stored limits or subscriptions, and the busiest tenants of each node, sorted by prefix.
+   * The tenants that have stored limits, and the busiest tenants of each node, sorted by prefix.
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
@@ -178,12 +178,10 @@ export class Cluster {
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /** Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer, snapshot and subscription. */
+  /** Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and snapshot. */
   readonly bytes: number | null;
   /** Logs that exist. */
   readonly logs: number | null;
-  /** Subscriptions that the tenant's tokens have made. */
-  readonly subscriptions: number | null;
 }
 
 /** What the tokens with one prefix use of a cluster. */
@@ -198,8 +196,6 @@ export interface Tenant {
   readonly bytes: number;
   /** False: the tenant has more logs than were counted. */
   readonly complete: boolean;
-  /** The number of its subscriptions; null: not known now. */
-  readonly subscriptions: number | null;
   /**
    * The tenant's activity on all nodes. Null if it is not among the 20 busiest tenants of any node, or if the token is not for
    * all logs.

@@ -208,7 +208,7 @@ export class Connection {
       const patienceMs = attemptMs + waitMs + body.length / uploadRate;
       answer = await answerTo((ended) => this.send(call, request, ended), patienceMs, signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
-      result = answer.ok ? { value: read(answer) } : failureIn(answer, path);
+      result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {
       result =
         answer === null ? unanswered(this.#root, error, this.#isKnown) : unread(answer, error, this.#isKnown);

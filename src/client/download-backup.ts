@@ -144,7 +144,7 @@ async function* answered(
     const { ok, status, headers, body } = answer;
     const isPage = headers.get("Content-Type")?.startsWith("text/");
     if (!ok || isPage || body === null)
-      throw failureIn({ ok, status, headers, text: await answer.text() }, path).error;
+      throw failureIn({ ok, status, headers, text: await answer.text() }).error;
     const total = Number(headers.get("Timberline-Index"));
     let isFirst = true;
     for await (const payload of framesOf(body)) {

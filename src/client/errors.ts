@@ -1,6 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
-import type { RefusalCode } from "../protocol/subscriptions/refusal.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
 /** A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind. */
@@ -55,14 +54,6 @@ export function problemIn(body: unknown, status: number): Problem | null {
   return { ...camelCased<object>(rest), kind, status, detail } as Problem;
 }
 
-/** The refusal in an answer about subscriptions; null: there is none. Such answers follow the Durable Streams protocol. */
-export function refusalIn(body: unknown, status: number): Problem | null {
-  const { code, message, ...facts } = Object(Object(body).error) as Readonly<Record<string, unknown>>;
-  if (typeof code !== "string") return null;
-  const kind = code === "FENCED" ? "wake-over" : code.toLowerCase().replaceAll("_", "-");
-  return { ...camelCased<object>(facts), kind, status, detail: message } as Problem;
-}
-
 interface Configured {
   /** The current configuration. */
   readonly configuration: ClusterConfiguration;
@@ -102,8 +93,6 @@ interface Facts {
   "members-change-in-progress": Configured;
   "stale-configuration": Configured;
   "cluster-size": { readonly membersMax: number };
-  /** `currentHolder` is the worker that has the wake. */
-  "already-claimed": { readonly currentHolder: string | null; readonly generation: number };
   /** `seq` is the position of the record that was read; null: the value was given to an append. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
 }
@@ -115,19 +104,7 @@ export type OwnProblemName =
   /** The answer does not come from the API, but for example from a proxy. */
   | "unexpected-answer"
   /** A value does not fit the log's schema. */
-  | "invalid-value"
-  /** The call of a webhook is not genuine, or old. */
-  | "invalid-signature";
-
-type Kebab<Name> = Name extends `${infer First}_${infer Rest}`
-  ? `${Lowercase<First>}-${Kebab<Rest>}`
-  : Lowercase<Name & string>;
-
-/** The refusals of subscriptions. Their names come from the Durable Streams protocol. */
-type SubscriptionProblemName =
-  | Kebab<Exclude<RefusalCode, "FENCED" | "INVALID_REQUEST">>
-  /** The protocol's `FENCED`: the wake is over, or another worker has it. */
-  | "wake-over";
+  | "invalid-value";
 
 interface ProblemBase<Kind> {
   readonly kind: Kind;
@@ -141,9 +118,9 @@ interface ProblemBase<Kind> {
  * explains it. The union is closed: these are all problems of this version of the server, and of the client.
  */
 export type Problem = {
-  [Kind in ProblemName | SubscriptionProblemName | OwnProblemName]: ProblemBase<Kind> &
+  [Kind in ProblemName | OwnProblemName]: ProblemBase<Kind> &
     (Kind extends keyof Facts ? Facts[Kind] : unknown);
-}[ProblemName | SubscriptionProblemName | OwnProblemName];
+}[ProblemName | OwnProblemName];
 
 export type ProblemKind = Problem["kind"];
 

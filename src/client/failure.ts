@@ -1,5 +1,5 @@
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
-import { isProblem, type Problem, problemIn, refusalIn, TimberlineError } from "./errors.ts";
+import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
 import { whenAborted, within } from "./pause.ts";
 
 /** A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have happened. */
@@ -13,12 +13,11 @@ export interface Failure {
 const limitPauseMs = 60_000;
 
 /** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error does not. */
-export function failureIn(answer: Answer, path: string): Failure {
+export function failureIn(answer: Answer): Failure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
   const retryAfterMs = Number(retryAfter) * 1_000 || 0;
-  const problem =
-    (path.includes("/__ds/") ? refusalIn : problemIn)(jsonOf(text), status) ?? workerLimitIn(answer);
+  const problem = problemIn(jsonOf(text), status) ?? workerLimitIn(answer);
   if (problem === null) {
     const fate = status === 429 ? "later" : status >= 500 ? "unknown" : "refused";
     return { fate, error: unexpected(answer), retryAfterMs };

@@ -1,6 +1,5 @@
 import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
-import { subscriptionPath } from "./subscription.ts";
 
 /** A function that the Worker has declared with `handle`, and how far it is. */
 export interface HandlerState extends Pick<HandlerLog, "lag" | "lastError"> {
@@ -77,7 +76,7 @@ export interface ReplayOptions extends Signalled {
   readonly from?: "earliest" | Date | number | undefined;
 }
 
-/** Controls a handler. It needs an admin token for all logs. The methods throw `subscription-not-found` for an unknown name. */
+/** Controls a handler. It needs an admin token for all logs. The methods throw `handler-not-found` for an unknown name. */
 export class Handler {
   /** The name in its declaration. */
   readonly name: string;
@@ -114,7 +113,7 @@ export class Handler {
   }
 
   #send(action: string, fields: object, signal: AbortSignal | undefined): Promise<void> {
-    const call = { json: { type: "handler", action, ...fields }, signal, isRepeatable: action !== "replay" };
-    return this.#connection.ask("PUT", subscriptionPath(this.name), call);
+    const call = { json: fields, signal, isRepeatable: action !== "replay" };
+    return this.#connection.ask("POST", `handlers/${encodeURIComponent(this.name)}/${action}`, call);
   }
 }

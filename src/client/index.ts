@@ -27,7 +27,6 @@ export type {
   ShardOverload,
   ShardSplit,
   ShardSummary,
-  UnhealthySubscription,
 } from "./cluster-status.ts";
 export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";
 export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
@@ -57,14 +56,5 @@ export type {
   SnapshotOrRecord,
   Start,
 } from "./reading.ts";
-export type {
-  Subscription,
-  SubscriptionListed,
-  SubscriptionSettings,
-  SubscriptionState,
-  Wake,
-  WokenLog,
-} from "./subscription.ts";
 export type { LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";
-export { verifyWebhook, type WebhookOptions } from "./verify-webhook.ts";

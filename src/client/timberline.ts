@@ -8,13 +8,6 @@ import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyQuery, type ReadOptions } from "./reading.ts";
-import {
-  listedOf,
-  Subscription,
-  type SubscriptionListed,
-  type SubscriptionReport,
-  subscriptionsPath,
-} from "./subscription.ts";
 
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
@@ -95,27 +88,6 @@ export class Timberline {
   }
 
   /**
-   * The subscriptions that the token may read, sorted by id.
-   * @param options `log`: only the subscriptions of this log
-   * @example for (const { id, status } of await client.subscriptions()) console.log(id, status);
-   */
-  async subscriptions(
-    options: Signalled & { readonly log?: string } = {},
-  ): Promise<readonly SubscriptionListed[]> {
-    type List = { readonly subscriptions: readonly Omit<SubscriptionReport, "streams">[] };
-    const call = { query: { log: options.log }, signal: options.signal };
-    return (await this.#connection.ask<List>("GET", subscriptionsPath, call)).subscriptions.map(listedOf);
-  }
-
-  /**
-   * A subscription, by its id. No request is sent.
-   * @example const mailer = client.subscription("mailer");
-   */
-  subscription(id: string): Subscription {
-    return new Subscription(id, this.#connection);
-  }
-
-  /**
    * The handlers that the Worker declares. It needs a token for all logs.
    * @param options `log`: only the handlers of this log, with their lag, status and last error in this log alone
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
@@ -125,8 +97,8 @@ export class Timberline {
     signal,
   }: Signalled & { readonly log?: string } = {}): Promise<readonly HandlerState[]> {
     type List = { readonly handlers: readonly HandlerState[] };
-    const call = { query: { type: "handler", log }, signal };
-    return (await this.#connection.ask<List>("GET", subscriptionsPath, call)).handlers;
+    const call = { query: { log }, signal };
+    return (await this.#connection.ask<List>("GET", "handlers", call)).handlers;
   }
 
   /**

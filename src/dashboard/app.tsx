@@ -9,7 +9,6 @@ import { statusPollMs } from "./intervals.ts";
 import { Logs } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
 import { connect, Session } from "./session.ts";
-import { Subscriptions } from "./subscriptions.tsx";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
@@ -27,7 +26,6 @@ interface View {
 const dataViews: readonly [View, ...View[]] = [
   { name: "logs", title: "Logs", Content: Logs },
   { name: "handlers", title: "Handlers", Content: Handlers, needsAllLogs: true },
-  { name: "subscriptions", title: "Subscriptions", Content: Subscriptions },
   { name: "tenants", title: "Tenants", Content: Tenants },
 ];
 

@@ -47,10 +47,6 @@ export function useClusterState(): ClusterState {
   return state;
 }
 
-/** A text that changes when a subscription or a handler gets into trouble, or out of it. */
-export const useTroubles = (): string =>
-  (useClusterState().value?.unhealthySubscriptions ?? []).map(({ id, state }) => `${id} ${state}`).join();
-
 const useElections = historyHook(withElections);
 
 interface PollerProps {

@@ -1,6 +1,5 @@
 import type { Handler, HandlerState } from "../client/handler.ts";
 import { count, visibleLines } from "../client/wording/text.ts";
-import { useTroubles } from "./cluster-state.tsx";
 import { useQuery } from "./hooks.ts";
 import { LogLink } from "./logs/names.tsx";
 import { logHref, useSession } from "./session.ts";
@@ -12,10 +11,10 @@ handle("greeter", { logs: "hello" }, async (batch) => {
   for (const record of batch.records) console.log(record);
 });`;
 
-/** The view of all handlers. Their list needs the leader, so it is read only on demand, and when their health changes. */
+/** The view of all handlers. Their list needs the leader, so it is read only on demand. */
 export function Handlers() {
   const { client } = useSession();
-  const query = useQuery((signal) => client.handlers({ signal }), useTroubles());
+  const query = useQuery((signal) => client.handlers({ signal }), "");
   return (
     <>
       <div class="row">

@@ -36,8 +36,8 @@ export function Tenants() {
     <>
       <h1>Tenants</h1>
       <p class="soft">
-        A tenant is all tokens with the same prefix. The list has the tenants with limits or subscriptions,
-        and the busiest ones. Look up any other by its prefix.
+        A tenant is all tokens with the same prefix. The list has the tenants with limits, and the busiest
+        ones. Look up any other by its prefix.
       </p>
       <form class="row" onSubmit={lookUp}>
         <input name="prefix" aria-label="Prefix" placeholder="Prefix" defaultValue={own} />
@@ -72,7 +72,6 @@ const columns: readonly Column<Tenant>[] = [
 const fields: readonly (readonly [name: keyof Limits, label: string, unit: number])[] = [
   ["logs", "Logs", 1],
   ["bytes", "Stored, MiB", 2 ** 20],
-  ["subscriptions", "Subscriptions", 1],
   ["appendsPerSecond", "Appends a second", 1],
 ];
 

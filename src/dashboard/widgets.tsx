@@ -231,7 +231,7 @@ export function Fact({ name, children }: { readonly name: string; readonly child
 }
 
 interface ReaderCardProps {
-  readonly kind: "Handler" | "Subscription" | "Consumer";
+  readonly kind: "Handler" | "Consumer";
   readonly name: string;
   readonly state: string;
   readonly children: ComponentChildren;

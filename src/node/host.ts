@@ -4,8 +4,8 @@ import type { Message } from "../core/raft/messages.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
+import type { Declaration } from "../protocol/handlers/declarations.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
-import type { Declaration } from "../protocol/subscriptions/declarations.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { Splits } from "./splits/splits.ts";
@@ -37,11 +37,6 @@ export interface Host {
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /** Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it may get lost. */
   updateBootstrapRecord(id: NodeId): void;
-  /**
-   * Tells the dispatcher of the cluster's subscriptions that these logs have changed; null: any may have. `heard` is
-   * called once: true if the dispatcher will certainly look at them, false if that is not known.
-   */
-  tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void;
   /** Calls `done` once all that has been written so far is durable. */
   sync(done: () => void): void;
   /** Makes sure that `Node.alarm` is called at `at` (wall clock, ms) or earlier. May cost a write. */

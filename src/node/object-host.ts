@@ -1,9 +1,8 @@
-import { clusterNameOf } from "../core/log/slot.ts";
 import type { Message } from "../core/raft/messages.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
+import { declarations } from "../protocol/handlers/declarations.ts";
 import type { Alarm } from "../protocol/platform/alarm.ts";
-import { declarations, fingerprintOf } from "../protocol/subscriptions/declarations.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -12,7 +11,6 @@ import {
   type NodeLink,
   sendMessages,
 } from "../protocol/transport/calls.ts";
-import { NotificationLink } from "../protocol/transport/dispatcher.ts";
 import type { NodeCall } from "../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { Clock, Deadlines } from "../protocol/transport/time.ts";
@@ -30,7 +28,6 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace"> {
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
   readonly nodes: DurableObjectNamespace;
-  readonly dispatchers: DurableObjectNamespace;
   /** The bucket of the archive. Null: there is none. */
   readonly bucket: R2Bucket | null;
   /** Resolves once all writes so far are durable. */
@@ -55,7 +52,6 @@ export class ObjectHost implements Host {
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
-  #dispatcherLink: NotificationLink | null = null;
 
   constructor(deps: ObjectDeps) {
     const clock = new Clock(() => this.now());
@@ -134,19 +130,6 @@ export class ObjectHost implements Host {
       .catch(() => {});
   }
 
-  tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
-    const { dispatchers, guard } = this.#deps;
-    this.#dispatcherLink ??= new NotificationLink(
-      dispatchers,
-      clusterNameOf(this.#shard()),
-      fingerprintOf(this.handlers),
-    );
-    this.#dispatcherLink.tell(names).then(
-      () => guard(() => heard(true)),
-      () => guard(() => heard(false)),
-    );
-  }
-
   sync(done: () => void): void {
     const { sync, guard } = this.#deps;
     sync().then(
@@ -168,8 +151,9 @@ export class ObjectHost implements Host {
 
   /**
    * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new link would make the
-   * chain of calls deeper: see `NotificationLink`. A kept link fails if the peer's object was reset meanwhile. Messages can then be sent
-   * again. But a request that failed this way would have an unknown outcome, so each request gets a new link.
+   * chain of calls deeper, and Cloudflare refuses the 16th call in a chain. A kept link keeps its depth, but
+   * fails if the peer's object was reset meanwhile. Messages can then be sent again. But a request that
+   * failed this way would have an unknown outcome, so each request gets a new link.
    */
   #keptLink(to: NodeId): NodeLink {
     const link = this.#links.get(to) ?? this.#linkTo(to);

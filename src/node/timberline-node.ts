@@ -52,7 +52,7 @@ const BOOTSTRAP_RECORD = "bootstrap-record";
 
 export interface NodeEnv extends NodeVars {
   readonly NODES: DurableObjectNamespace;
-  readonly DISPATCHERS: DurableObjectNamespace;
+  readonly RUNNERS: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
   readonly ARCHIVE?: R2Bucket;
   readonly CLUSTER?: string;
@@ -81,7 +81,6 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
-    const dispatchers = own ? env.DISPATCHERS.jurisdiction(own) : env.DISPATCHERS;
     const options = optionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
@@ -89,7 +88,6 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes,
-      dispatchers,
       bucket: env.ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       messageTimeoutMs: options.electionTimeoutMs,

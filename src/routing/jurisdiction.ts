@@ -3,7 +3,6 @@ import { Problem } from "../protocol/http/problem.ts";
 import { type Env, isLocal } from "../protocol/platform/env.ts";
 import { isJurisdiction, type Jurisdiction, regionsWithin } from "../protocol/platform/regions.ts";
 import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
-import { DispatcherClient } from "../protocol/transport/dispatcher.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 
 type Vars = Pick<Env, "JURISDICTION" | "LOCAL">;
@@ -38,20 +37,14 @@ export function assertWithin(
   );
 }
 
-/** The nodes and a cluster's dispatcher, in the jurisdiction. They throw the problem `misconfigured`. */
-export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inside(env.NODES, env);
-export const dispatcherOf = (
-  env: Env,
-  cluster: { readonly name: string; readonly regions: readonly string[] },
-) => new DispatcherClient(inside(env.DISPATCHERS, env), cluster.name, cluster.regions[0]);
-
-function inside(objects: DurableObjectNamespace, env: Vars): DurableObjectNamespace {
+/** The nodes, in the jurisdiction. Throws the problem `misconfigured`. */
+export function nodesOf(env: NodesEnv): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);
   try {
-    return jurisdiction === null ? objects : objects.jurisdiction(jurisdiction);
+    return jurisdiction === null ? env.NODES : env.NODES.jurisdiction(jurisdiction);
   } catch (error) {
     // Plain workerd has no jurisdictions, and a project must run there with the variables of its deployment.
-    if (isLocal(env)) return objects;
+    if (isLocal(env)) return env.NODES;
     throw error;
   }
 }

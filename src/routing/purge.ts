@@ -2,7 +2,7 @@ import { firstSlotOf, SLOTS, shardIdAt, shardNameAt, shardsMax } from "../core/l
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { dispatcherOf, eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
+import { eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
 import { NODES_MAX, recordAddressOf, type Shard, shardOf } from "./shard.ts";
 import type { Call } from "./world.ts";
 
@@ -21,8 +21,6 @@ export interface Purged {
  */
 export async function purgeCluster(call: Call, cluster: Shard): Promise<Purged> {
   const { env } = call;
-  // The dispatcher refuses until the new name has reached it. Before that, it would bootstrap the erased cluster again.
-  await dispatcherOf(env, cluster).erase();
   const erased = await new Eraser(call, cluster).eraseAll();
   // Only now no leader writes segments any more.
   const segments = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;

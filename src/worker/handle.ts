@@ -2,7 +2,7 @@ import { env } from "cloudflare:workers";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { decode, type LogRecord } from "../client/codec.ts";
 import { type Duration, toMs } from "../client/options.ts";
-import { declarations } from "../protocol/subscriptions/declarations.ts";
+import { declarations } from "../protocol/handlers/declarations.ts";
 import { outages } from "./outages.ts";
 
 /** Which records a handler gets, and what happens if it fails. */

@@ -7,7 +7,7 @@ export * from "./worker.ts";
 // A Worker need not export the cache.
 export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
-export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
+export const TimberlineRunner = strictObject(worker.TimberlineRunner);
 
 /** Keep the plan the same as `PLAN` in wrangler.toml. Each start begins a new day of the free plan. */
 export default strictWorker(worker.default, { plan: "free" });

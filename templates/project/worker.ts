@@ -2,7 +2,7 @@ import { Hono } from "hono";
 import server, { timberline } from "timberline";
 
 // The cache and the Durable Objects that wrangler.toml names.
-export { TimberlineCache, TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineCache, TimberlineNode, TimberlineRunner } from "timberline";
 
 const app = new Hono();
 // Put your routes and handlers here: README.md has an example.

@@ -30,7 +30,7 @@ const entry = `
   import app, * as worker from "./worker.ts";
   import { strictObject, strictWorker } from "${root}/src/tools/strict/strict.ts";
   export const TimberlineNode = strictObject(worker.TimberlineNode);
-  export const TimberlineDispatcher = strictObject(worker.TimberlineDispatcher);
+  export const TimberlineRunner = strictObject(worker.TimberlineRunner);
   export class Assistant extends Guide {
     crash() { this.ctx.abort("a crash was asked for"); }
     // If the producer's end fails too, its error wraps the first one.
@@ -74,7 +74,7 @@ beforeAll(async () => {
   });
   runtime = await startRuntime({
     ...{ name: "agents", script: outputFiles[0]?.text ?? "", data: directory, port: 0 },
-    objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
+    objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", RUNNERS: "TimberlineRunner" },
     vars: { LOCAL: "on", REGIONS: "weur", SHARDS: "2" },
     // The wrapper has no methods for RPC, so `entry` leaves the agent out of it.
     strict: false,

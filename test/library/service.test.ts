@@ -5,7 +5,7 @@ import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { compatibilityDate } from "../../src/tools/local/manifest.ts";
 
 const nodes = { type: "durable-object", worker: "timberline", exportName: "TimberlineNode" } as const;
-const dispatchers = { ...nodes, exportName: "TimberlineDispatcher" } as const;
+const dispatchers = { ...nodes, exportName: "TimberlineRunner" } as const;
 const service = { type: "worker", worker: "timberline", exportName: "TimberlineService" } as const;
 const sqlite = { type: "durable-object", storage: "sqlite" } as const;
 
@@ -20,12 +20,12 @@ async function worker(name: string, entryPoint: string) {
 async function start(): Promise<Miniflare> {
   const caller = await worker("caller", "worker/worker-caller.ts");
   const timberline = await worker("timberline", "../../src/worker.ts");
-  const exports = { TimberlineNode: sqlite, TimberlineDispatcher: sqlite };
+  const exports = { TimberlineNode: sqlite, TimberlineRunner: sqlite };
   return new Miniflare({
     ...{ host: "127.0.0.1", port: 0, cf: false, enableDevRegistry: false, telemetry: { enabled: false } },
     workers: [
       { config: { ...caller, env: { LOG: service } } },
-      { config: { ...timberline, env: { NODES: nodes, DISPATCHERS: dispatchers }, exports } },
+      { config: { ...timberline, env: { NODES: nodes, RUNNERS: dispatchers }, exports } },
     ],
   });
 }

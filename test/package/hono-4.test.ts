@@ -11,7 +11,7 @@ afterAll(() => project.remove());
 
 const worker = `import { Hono } from "hono";
   import { timberline } from "timberline";
-  export { TimberlineDispatcher, TimberlineNode } from "timberline";
+  export { TimberlineRunner, TimberlineNode } from "timberline";
   export default new Hono().route("/sites/:site", timberline()).route("/", timberline());`;
 
 const versionIn = (folder: string): string =>

@@ -31,7 +31,7 @@ function start(env: NodeJS.ProcessEnv, command: string, ...args: readonly string
 
 /** Its route `/greedy` makes more calls at once than a request may make. */
 const greedyWorker = `import { DurableObject } from "cloudflare:workers";
-export { TimberlineCache, TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineCache, TimberlineRunner, TimberlineNode } from "timberline";
 export class Own extends DurableObject { greet() { return "hello"; } }
 export default { async fetch({ url }, { OWN }) {
   const own = OWN.getByName("one");
@@ -94,7 +94,7 @@ describe("the project that timberline init makes", () => {
   test("can be deployed under the name of its directory", async () => {
     expect(readFileSync(join(cwd, "wrangler.toml"), "utf8")).toContain('name = "my-log"\n');
     const { stdout } = await run("npm", ["run", "deploy", "--", "--dry-run"], { cwd });
-    expect(stdout).toContain("env.DISPATCHERS (TimberlineDispatcher)");
+    expect(stdout).toContain("env.RUNNERS (TimberlineRunner)");
   });
 
   test("has a cluster for tests, which lets the program end", async () => {

@@ -53,7 +53,7 @@ it("erases a cluster that is at work, with the shard that it splits off, its ala
   const cluster = await new TestCluster(3).bootstrap();
   const { name } = cluster;
   await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
-  const dispatcher = env.DISPATCHERS.getByName(name);
+  const dispatcher = env.RUNNERS.getByName(name);
   await runInDurableObject(dispatcher, (_, { storage }) => storage.kv.put("keys", "secret"));
   await cluster.ask(await cluster.leader(), { kind: "split" });
   await vi.waitFor(

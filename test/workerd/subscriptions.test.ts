@@ -6,7 +6,7 @@ const patience = { timeout: 50_000, interval: 20 };
 const json = { "Content-Type": "application/json" };
 
 /** The object that delivers for `main`. */
-const dispatcher = () => env.DISPATCHERS.get(env.DISPATCHERS.idFromName("main"));
+const dispatcher = () => env.RUNNERS.get(env.RUNNERS.idFromName("main"));
 
 const insideOf = <T>(body: (state: DurableObjectState) => T | Promise<T>): Promise<T> =>
   runInDurableObject(dispatcher(), (_object, state) => body(state));
@@ -150,7 +150,7 @@ it("an object with nothing to do has no alarm, and requests set none", async () 
 });
 
 it("the dispatcher of an earlier cluster does no work, and sets no alarm", async () => {
-  const earlier = env.DISPATCHERS.getByName("earlier");
+  const earlier = env.RUNNERS.getByName("earlier");
   expect((await earlier.fetch("https://dispatcher/notify", { method: "POST", body: "null" })).status).toBe(
     503,
   );

@@ -6,7 +6,7 @@ import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
 import "../../src/dispatcher/subscriptions.ts";
-import { TimberlineDispatcher as Dispatcher } from "../../src/dispatcher/dispatcher.ts";
+import { TimberlineRunner as Dispatcher } from "../../src/runner/timberline-runner.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
@@ -59,7 +59,7 @@ class Hasty extends Node {
 
 export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(Node);
-export const TimberlineDispatcher = strictObject(Dispatcher);
+export const TimberlineRunner = strictObject(Dispatcher);
 export const FragileNode = strictObject(Fragile);
 export const DrowsyNode = strictObject(Drowsy);
 export const HastyNode = strictObject(Hasty);

@@ -8,7 +8,7 @@ import { client, timberline } from "timberline";
 import type { Log } from "timberline/client";
 import { emptyRoom, type Message, type Room, roomAfter } from "./room.ts";
 
-export { TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineNode, TimberlineRunner } from "timberline";
 
 interface Env {
   readonly ASSETS: Fetcher;

@@ -5,7 +5,7 @@ import { bodyLimit } from "hono/body-limit";
 import { client, timberline } from "timberline";
 import { Store } from "./store.ts";
 
-export { TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineNode, TimberlineRunner } from "timberline";
 
 const store = new Store(client);
 const app = new Hono();

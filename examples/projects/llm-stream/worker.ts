@@ -8,7 +8,7 @@ import { client } from "timberline";
 import { Answers } from "timberline/ai";
 import type { Writer } from "./writer.ts";
 
-export { TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineNode, TimberlineRunner } from "timberline";
 export { Writer } from "./writer.ts";
 
 interface Env {

@@ -3,7 +3,7 @@ import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { client, handle, timberline } from "timberline";
 
-export { TimberlineDispatcher, TimberlineNode } from "timberline";
+export { TimberlineNode, TimberlineRunner } from "timberline";
 
 interface Job {
   readonly url: string;

@@ -2,7 +2,7 @@ import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import worker from "../../../src/worker.ts";
 
-export { TimberlineDispatcher, TimberlineNode } from "../../../src/worker.ts";
+export { TimberlineNode, TimberlineRunner } from "../../../src/worker.ts";
 
 /** What the handlers have seen. On one machine, the Worker and the dispatcher share this module. */
 const seen = { records: 0, startsMs: [] as number[] };

@@ -1,6 +1,6 @@
 import { client, handle } from "../../../src/index.ts";
 
-export { default, TimberlineDispatcher, TimberlineNode, TimberlineService } from "../../../src/index.ts";
+export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
 interface Order {
   readonly order: number;

@@ -6,7 +6,6 @@ import type {
   ShardSummary,
 } from "../cluster-status.ts";
 import { overloadText, stuckText } from "./splits.ts";
-import { unhealthyText } from "./subscriptions.ts";
 import { count, listOf, nodeName, percent, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
@@ -50,17 +49,13 @@ type Diagnose = (shard: ShardSummary, subject: Subject) => Health | null;
  * known. They count for the shard whose nodes the status shows.
  */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
-  const { accountLimit, unhealthySubscriptions, shard: shown = "0" } = status;
+  const { accountLimit, shard: shown = "0" } = status;
   if (accountLimit !== undefined)
     return down(`${accountLimit.detail} No node is lost, and the cluster goes on by itself then.`);
   const ofNodes = worstIn(status, (shard, subject) =>
     troubleOf(shard, subject, shard.id === shown ? elections : 0),
   );
-  const ofSubscriptions = unhealthyText(unhealthySubscriptions ?? []);
-  const { level, text } =
-    ofSubscriptions === null || ofNodes?.level === "down"
-      ? (ofNodes ?? well(wellText(status)))
-      : warning(`${ofNodes?.text ?? "It serves."} ${ofSubscriptions}`);
+  const { level, text } = ofNodes ?? well(wellText(status));
   const members = shardsIn(status).flatMap((shard) => shard.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
@@ -252,8 +247,7 @@ function wellText(status: ClusterStatus): string {
   );
   const sleeps = shards.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
   const leads = shards.length === 1 ? `node ${status.leader} leads` : "each shard has a leader";
-  const unknown = status.unhealthySubscriptions === null ? " The subscriptions could not be checked." : "";
-  return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}${unknown}`;
+  return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}`;
 }
 
 /** The columns in which the command line and the dashboard show a shard. */

@@ -102,7 +102,6 @@ export const tenantName = ({ prefix }: Tenant): string => (prefix === "" ? "(all
 export const tenantColumns: readonly (readonly [title: string, text: (tenant: Tenant) => string])[] = [
   ["Logs", ({ logs, limits, complete }) => used(logs, limits.logs, number, complete)],
   ["Stored", ({ bytes, limits, complete }) => used(bytes, limits.bytes, size, complete)],
-  ["Subscriptions", ({ subscriptions, limits }) => used(subscriptions, limits.subscriptions, number)],
   [
     "Appends a second",
     ({ limits: { appendsPerSecond: max } }) => (max === null ? "unlimited" : `at most ${number(max)}`),
@@ -124,12 +123,11 @@ function used(
 
 /** Limits in words, such as "100 appends a second, 5 logs". Empty if there are none. */
 export function limitsText(limits: Partial<Limits>): string {
-  const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
+  const { appendsPerSecond = null, bytes = null, logs = null } = limits;
   const texts = [
     appendsPerSecond !== null && `${count(appendsPerSecond, "append")} a second`,
     bytes !== null && size(bytes),
     logs !== null && count(logs, "log"),
-    subscriptions !== null && count(subscriptions, "subscription"),
   ];
   return texts.filter(Boolean).join(", ");
 }

@@ -1,5 +1,5 @@
 import { batchOf } from "../log/entry-codec.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
+import { systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   CONSUMER_PREFIX,
@@ -40,8 +40,6 @@ export interface Contents {
   readonly shards: readonly WholeShard[];
   /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
-  /** The newest metadata entry of each subscription, by id. */
-  readonly subscriptions: ReadonlyMap<string, Uint8Array>;
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
   /** What a salvage could not read, with the name of the shard. */
@@ -85,13 +83,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
-  const metadataOf = (log: string) => [...(counted.find(({ name }) => name === log)?.metadata ?? [])];
-  const subscriptions = new Map(
-    metadataOf(SUBSCRIPTIONS_LOG)
-      .filter(([key]) => key.startsWith(SUBSCRIPTION_PREFIX))
-      .map(([key, value]) => [key.slice(SUBSCRIPTION_PREFIX.length), value]),
-  );
-  const limits = metadataOf(TENANTS_LOG)
+  const limits = [...(counted.find(({ name }) => name === TENANTS_LOG)?.metadata ?? [])]
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   // A log from after the restore point takes no name from another one.
@@ -106,7 +98,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
-  return { cluster, shards: [...shards.values()], logs: whole, subscriptions, limits, losses };
+  return { cluster, shards: [...shards.values()], logs: whole, limits, losses };
 }
 
 /**
@@ -176,7 +168,7 @@ class Incarnation {
 
   /**
    * Whether the incarnation belongs to its shard at the shard's end. After a split, both shards have the states of the other half's logs,
-   * and delete them. The first shard has the subscriptions, and the other shards have only copies of its limits.
+   * and delete them. The first shard has the limits of tenants, and the other shards have only copies.
    */
   countsIn(end: End | undefined): boolean {
     const [name, state] = [this.name, this.#state];

@@ -58,9 +58,6 @@ export const LEASE_MS_MAX = 86_400_000;
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
-/** The log whose metadata entries are the subscriptions of its cluster. */
-export const SUBSCRIPTIONS_LOG = "_subscriptions";
-
 /** An empty log that the first backup of a cluster creates. */
 export const BACKUPS_LOG = "_backups";
 
@@ -74,13 +71,4 @@ export const ALIASES_LOG = "_aliases";
 export const SHARDS_LOG = "_shards";
 
 /** The logs that clients do not see. No split moves them: each shard can have its own. */
-export const systemLogs: readonly string[] = [
-  SUBSCRIPTIONS_LOG,
-  BACKUPS_LOG,
-  TENANTS_LOG,
-  ALIASES_LOG,
-  SHARDS_LOG,
-];
-
-/** The prefix of the keys of subscriptions in `SUBSCRIPTIONS_LOG`. */
-export const SUBSCRIPTION_PREFIX = "s:";
+export const systemLogs: readonly string[] = [BACKUPS_LOG, TENANTS_LOG, ALIASES_LOG, SHARDS_LOG];

@@ -69,10 +69,9 @@ export interface Limits {
   /** See `Usage`. */
   readonly bytes: number | null;
   readonly logs: number | null;
-  readonly subscriptions: number | null;
 }
 
-export const noLimits: Limits = { appendsPerSecond: null, bytes: null, logs: null, subscriptions: null };
+export const noLimits: Limits = { appendsPerSecond: null, bytes: null, logs: null };
 
 export const hasLimits = (limits: Limits): boolean => Object.values(limits).some((limit) => limit !== null);
 
@@ -88,7 +87,7 @@ export interface Usage {
   readonly bytes: number;
 }
 
-/** The bytes that each log, alias, consumer and subscription counts as. A deleted one keeps a row, and so still counts. */
+/** The bytes that each log, alias and consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
 /** The bytes that a producer counts as once its last batch has lost its records. That row has the id in its data, a column and an index. */
@@ -108,7 +107,6 @@ const limitsCodec = tuple<Limits>({
   appendsPerSecond: bound,
   bytes: bound,
   logs: bound,
-  subscriptions: bound,
 });
 
 /** Limits as the value of a metadata entry. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */

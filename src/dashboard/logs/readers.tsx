@@ -3,13 +3,11 @@ import type { ConsumerState } from "../../client/consumer.ts";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import type { SubscriptionState } from "../../client/subscription.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { shardsIn } from "../../client/wording/health.ts";
 import { trimmedText } from "../../client/wording/settings.ts";
-import { wokenBy } from "../../client/wording/subscriptions.ts";
-import { count, visible } from "../../client/wording/text.ts";
-import { useClusterState, useTroubles } from "../cluster-state.tsx";
+import { visible } from "../../client/wording/text.ts";
+import { useClusterState } from "../cluster-state.tsx";
 import { HandlerCard } from "../handlers.tsx";
 import { useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
@@ -17,12 +15,10 @@ import { type Change, ChangeButton, Fact, Failure, Field, ReaderCard, Refresh, T
 
 /** How often the consumers are asked for, ms. Asking wakes no node. */
 const everyMs = 5_000;
-/** The most subscriptions beside a log. Each takes a request. */
-const subscriptionsMax = 10;
-/** How often handlers and subscriptions are asked for after a change of the log. The question itself may write (decision 32). */
+/** How often handlers are asked for after a change of the log. The question itself may write (decision 32). */
 const refetchesMax = 4;
 
-/** The handlers, subscriptions and consumers of a log, and how far they are. */
+/** The handlers and consumers of a log, and how far they are. */
 export function Readers({ of: log }: { readonly of: LogDescription }) {
   const { client, isUserActive } = useSession();
   const { value: status } = useClusterState();
@@ -31,76 +27,49 @@ export function Readers({ of: log }: { readonly of: LogDescription }) {
     log.name,
     everyMs,
   );
-  const woken = useQuery((signal) => wokenFor(client, log.name, signal), log.name);
-  const { handlers = [], subscriptions = [], more = 0, tail = 0 } = woken.value ?? {};
-  const hasWoken = handlers.length + subscriptions.length > 0;
+  const handlers = useQuery((signal) => handlersOf(client, log.name, signal), log.name);
+  const hasHandlers = (handlers.value?.length ?? 0) > 0;
   // This question wakes the cluster. So it is repeated only after a write, and only for a person who is there.
   const written = status ? shardsIn(status).reduce((sum, shard) => sum + shard.commitIndex, 0) : log.tail;
-  const causes = [log.tail, log.timestamp, useTroubles(), isUserActive, hasWoken];
+  const causes = [log.tail, log.timestamp, isUserActive, hasHandlers];
   const budget = useMemo(() => ({ left: refetchesMax }), causes);
   useEffect(() => {
-    if (isUserActive && (hasWoken || woken.error) && budget.left-- > 0) woken.refetch();
+    if (isUserActive && (hasHandlers || handlers.error) && budget.left-- > 0) handlers.refetch();
   }, [written, budget]);
   return (
     <>
-      <Failure of={woken.error ?? consumers.error} />
-      {handlers.map((state) => (
-        <HandlerCard key={state.name} state={state} log={log.name} onDone={woken.refetch} />
+      <Failure of={handlers.error ?? consumers.error} />
+      {handlers.value?.map((state) => (
+        <HandlerCard key={state.name} state={state} log={log.name} onDone={handlers.refetch} />
       ))}
-      {subscriptions.map((state) => (
-        <SubscriptionCard key={state.id} state={state} log={{ ...log, tail }} />
-      ))}
-      {more > 0 && <a href="#/subscriptions">{count(more, "more subscription")}</a>}
       {consumers.value?.map((state) => (
         <ConsumerCard key={state.name} state={state} log={log} onDone={consumers.refetch} />
       ))}
-      {!woken.value && !woken.error && (
-        <p class="card soft">Asking the leader for handlers and subscriptions …</p>
+      {!handlers.value && !handlers.error && <p class="card soft">Asking the leader for handlers …</p>}
+      {handlers.value && !hasHandlers && consumers.value?.length === 0 && (
+        <p class="card soft">Handlers and consumers of this log appear here.</p>
       )}
-      {woken.value && !hasWoken && consumers.value?.length === 0 && (
-        <p class="card soft">Handlers, subscriptions and consumers of this log appear here.</p>
-      )}
-      <Refresh of={woken} />
+      <Refresh of={handlers} />
     </>
   );
 }
 
-/** Whom a log wakes, as far as the token may know. The tail of this moment is kept, because a later tail would feign a lag. */
-async function wokenFor(client: Timberline, log: string, signal: AbortSignal) {
-  const [handlers, listed, { tail }] = await Promise.all([
-    client
-      .handlers({ log, signal })
-      .catch((error) => (isProblem(error, "forbidden") ? [] : Promise.reject(error))),
-    client.subscriptions({ log, signal }),
-    client.log(log).describe({ signal }),
-  ]);
-  const asked = listed.slice(0, subscriptionsMax).map(({ id }) => client.subscription(id).get({ signal }));
-  return { handlers, subscriptions: await Promise.all(asked), more: listed.length - asked.length, tail };
-}
+/** The handlers of a log, as far as the token may know. */
+const handlersOf = (client: Timberline, log: string, signal: AbortSignal) =>
+  client
+    .handlers({ log, signal })
+    .catch((error) => (isProblem(error, "forbidden") ? [] : Promise.reject(error)));
 
-interface CardProps<State> {
-  readonly state: State;
+interface ConsumerCardProps {
+  readonly state: ConsumerState;
   readonly log: LogDescription;
+  readonly onDone: () => void;
 }
 
 const lagOf = ({ tail }: LogDescription, next: number): string =>
   Math.max(0, tail - next).toLocaleString("en");
 
-function SubscriptionCard({ state, log }: CardProps<SubscriptionState>) {
-  const link = state.logs.find(({ name }) => name === log.name);
-  const trouble = useClusterState().value?.unhealthySubscriptions?.find(({ id }) => id === state.id);
-  return (
-    <ReaderCard kind="Subscription" name={visible(state.id)} state={trouble?.state ?? state.status}>
-      <dl class="facts">
-        <Fact name="Lag">{link ? lagOf(log, link.from) : "not linked yet"}</Fact>
-        <Fact name="Wakes">{visible(wokenBy(state))}</Fact>
-      </dl>
-      {state.lastError && <pre>{state.lastError}</pre>}
-    </ReaderCard>
-  );
-}
-
-function ConsumerCard({ state, log, onDone }: CardProps<ConsumerState> & { readonly onDone: () => void }) {
+function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
   const { client, allows } = useSession();
   const { name, position, lease } = state;
   const isLeased = lease !== null && lease.until > Date.now();

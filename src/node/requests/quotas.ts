@@ -1,13 +1,6 @@
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
-import {
-  ALIASES_LOG,
-  SHARDS_LOG,
-  SUBSCRIPTION_PREFIX,
-  SUBSCRIPTIONS_LOG,
-  systemLogs,
-  TENANTS_LOG,
-} from "../../core/log/limits.ts";
+import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import {
   ITEM_BYTES,
   metadataGrowth,
@@ -45,12 +38,6 @@ const rememberedMax = 10_000;
 
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
 const hintedMax = 500;
-
-/** The system logs whose metadata entries count for tenants, each with what stands before the tenant's name in a key. */
-const keyPrefixes = new Map([
-  [ALIASES_LOG, ""],
-  [SUBSCRIPTIONS_LOG, SUBSCRIPTION_PREFIX],
-]);
 
 /** The usage of a prefix, as far as it is counted. */
 interface Count extends Record<keyof Usage, number> {
@@ -208,8 +195,7 @@ export class Quotas implements BackgroundTask {
 
 /** The name by whose prefixes an entry of this log counts. */
 function countedName(log: string, entry: LogEntry): string {
-  const keyPrefix = keyPrefixes.get(log);
-  return keyPrefix !== undefined && entry.kind === "metadata" ? entry.key.slice(keyPrefix.length) : log;
+  return log === ALIASES_LOG && entry.kind === "metadata" ? entry.key : log;
 }
 
 function add(count: Count, { logs, bytes }: Usage): void {
@@ -224,7 +210,7 @@ function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): Failur
 }
 
 const mayGrow = ({ kind, name }: Command): boolean =>
-  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || keyPrefixes.has(name);
+  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || name === ALIASES_LOG;
 
 /** The most that commands can add. */
 function growthMax(commands: readonly Command[], view: LogView): Usage {
@@ -250,18 +236,16 @@ export function usageOf(
   slots = allSlots,
 ): UsagePart {
   const range = { prefix, after, limit: namesMax, upTo };
-  const aliases = namesInKeys(ALIASES_LOG, range, storage);
-  // The subscriptions are in the first shard.
-  const subscriptions = hasSlot(slots, 0) ? namesInKeys(SUBSCRIPTIONS_LOG, range, storage) : [];
+  const aliases = aliasesIn(range, storage);
   const found = storage.usages(range);
   // The part ends where the first of the lists is cut off.
-  const lists = [found.map(({ incarnation }) => incarnation.name), aliases, subscriptions];
+  const lists = [found.map(({ incarnation }) => incarnation.name), aliases];
   const [next = null] = lists.flatMap((names) => names[namesMax - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
   const usages = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
-  let [logs, bytes] = [0, (ownAliases.length + subscriptions.filter(isInPart).length) * ITEM_BYTES];
+  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES];
   for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
@@ -274,18 +258,15 @@ export function usageOf(
   }
   const rows = found.reduce(
     (sum, { metadataKeys }) => sum + 1 + metadataKeys,
-    aliases.length + subscriptions.length + needed.size * forkRows,
+    aliases.length + needed.size * forkRows,
   );
   return { kind: "usage", logs, bytes, rows, next };
 }
 
-/** The names in a range that have or had a metadata entry in one of the logs of `keyPrefixes`. */
-function namesInKeys(systemLog: string, range: NameRange, storage: Storage): readonly string[] {
-  const log = storage.view(range.upTo).incarnation(systemLog)?.id;
-  if (log === undefined) return [];
-  const keyPrefix = keyPrefixes.get(systemLog) ?? "";
-  const keys = { ...range, log, prefix: keyPrefix + range.prefix, after: keyPrefix + (range.after ?? "") };
-  return storage.keys(keys).map((key) => key.slice(keyPrefix.length));
+/** The names in a range that have or had an alias. */
+function aliasesIn(range: NameRange, storage: Storage): readonly string[] {
+  const log = storage.view(range.upTo).incarnation(ALIASES_LOG)?.id;
+  return log === undefined ? [] : storage.keys({ ...range, log });
 }
 
 const ownBytes = ({ incarnation, tail }: LogHead): number =>

@@ -3,7 +3,6 @@ import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-a
 import type { Proposal } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
 import { formatOf } from "../../core/log/format-of.ts";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../core/log/limits.ts";
 import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
 import { autoCreates } from "../../core/log/state.ts";
@@ -120,9 +119,6 @@ function propose(
   deps.write();
   deps.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
-  if (entry.kind === "metadata" && entry.key.startsWith(SUBSCRIPTION_PREFIX))
-    deps.notifier.metadataChanged(index, entry.value === null);
-  if (entry.kind === "create" && name === SUBSCRIPTIONS_LOG) deps.notifier.logCreated(index);
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
     if (isAppend) deps.placement.appended(caller.near, deps.now());

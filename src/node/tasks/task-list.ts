@@ -5,7 +5,6 @@ import type { Quotas } from "../requests/quotas.ts";
 import { Growth } from "../splits/growth.ts";
 import type { Splitter } from "../splits/splitter.ts";
 import { Compaction } from "./compaction.ts";
-import { Notifier } from "./notifier.ts";
 import { Placement } from "./placement.ts";
 import { Replacer } from "./replacer.ts";
 import { Scrubber } from "./scrubber.ts";
@@ -21,9 +20,7 @@ export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, q
   const compaction = new Compaction(deps, storageLimit);
   const growth = new Growth(deps, storageLimit, splitter, hints);
   const archiving = archive ? [new Archiver(deps, archive, hints), new Reclaimer(deps, archive, hints)] : [];
-  const notifier = new Notifier(deps, hints);
   const tasks: readonly BackgroundTask[] = [
-    notifier,
     splitter,
     placement,
     new Replacer(deps),
@@ -36,5 +33,5 @@ export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, q
     // Compaction comes last, so that it sees the entries that the other tasks have proposed.
     compaction,
   ];
-  return { tasks, placement, storageLimit, compaction, growth, notifier };
+  return { tasks, placement, storageLimit, compaction, growth };
 }

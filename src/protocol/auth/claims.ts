@@ -10,14 +10,13 @@ export const limitsJson = z
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
     bytes: limit(
       0,
-      "Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer, snapshot and subscription.",
+      "Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and snapshot.",
     ),
     logs: limit(0, "Logs that exist."),
-    subscriptions: limit(0, "Subscriptions that the tenant's tokens have made."),
   })
   .openapi("Limits", {
     description: "A limit that is null or missing does not apply.",
-    example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
+    example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null },
   });
 
 export const limitsIn = ({

@@ -314,7 +314,7 @@ export const problemTable = {
     status: 503,
     title: "Something that the request needs is not ready",
     description:
-      "`detail` says what it is: a node that did not answer, a leader that was just elected or woken and can't change the members yet, or keys that could not be fetched (from `JWKS_URL`, or the keys of the subscriptions). Nothing happened. Try again. If it lasts, see the Worker's logs.",
+      "`detail` says what it is: a node that did not answer, a leader that was just elected or woken and can't change the members yet, or keys that could not be fetched from `JWKS_URL`. Nothing happened. Try again. If it lasts, see the Worker's logs.",
     retryAfterS: 1,
   },
   "no-leader": {
@@ -348,7 +348,7 @@ export const problemTable = {
     status: 403,
     title: "The tenant has reached a limit",
     description:
-      "The token, or an administrator, limits the bytes, the logs or the subscriptions of this tenant. Nothing was written. Trim or delete some, or ask for a higher limit. Reads still work, and existing consumers can still move. See docs/guides/tenants.md.",
+      "The token, or an administrator, limits the bytes or the logs of this tenant. Nothing was written. Trim or delete some, or ask for a higher limit. Reads still work, and existing consumers can still move. See docs/guides/tenants.md.",
   },
   "account-limit": {
     status: 503,
@@ -375,7 +375,7 @@ export const problemTable = {
     status: 409,
     title: "Something newer happened first",
     description:
-      "The request was on its way for unusually long, and meanwhile its log, consumer or subscription was created, deleted or changed, or its producer began at 0. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
+      "The request was on its way for unusually long, and meanwhile its log or consumer was created, deleted or changed, or its producer began at 0. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
   },
   "outcome-unknown": {
     status: 503,

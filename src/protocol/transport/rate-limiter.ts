@@ -13,8 +13,6 @@ export const costMs = {
   item: 0.05,
   /** A row that is read: a batch, a log of a list, a metadata entry. */
   row: 0.03,
-  /** A path that is matched against a subscription. */
-  match: 0.002,
   /** A record of a page, or a JSON value that is parsed. */
   value: 0.001,
   byteSent: 10 / 1_048_576,

@@ -180,19 +180,3 @@ export interface Durations {
 
 /** Numbers by a label, such as a reason or a peer. */
 export type Counts = Readonly<Record<string, number>>;
-
-/** The subscriptions of a cluster that are delayed or stuck. */
-export interface SubscriptionDelays {
-  /** No worker has claimed their wake. */
-  readonly waiting: Delayed;
-  /** Their last delivery failed, or their last wake ended without progress. */
-  readonly failing: Delayed;
-  /** They failed too often: only new records wake them. */
-  readonly stopped: Delayed;
-}
-
-interface Delayed {
-  readonly count: number;
-  /** When the ten longest delays began, ms since the epoch, by the subscription's id. */
-  readonly longest: Counts;
-}

@@ -59,16 +59,14 @@ const refusals: readonly Problem["kind"][] = [
   "stale-configuration",
 ];
 
-/** How a problem's text begins if the API refuses a name in a path, or the id of a subscription. */
-const wrongName = /^(?:path "(\w+)"|id): /;
+/** How a problem's text begins if the API refuses a name in a path. */
+const wrongName = /^path "(\w+)": /;
 
 /** An error in one or two sentences. */
 export function sentenceOf(error: unknown): string {
   if (!(error instanceof TimberlineError)) return describeError(error);
   const { kind } = error.problem;
-  const detail = visible(error.problem.detail).replace(wrongName, (_, of) =>
-    of ? `The name of the ${of} ` : "The id ",
-  );
+  const detail = visible(error.problem.detail).replace(wrongName, "The name of the $1 ");
   const last = error.cause instanceof TimberlineError ? visible(error.cause.problem.detail) : "";
   const extra = last.replace(detail, "").trim();
   const cause = detail.includes(extra) ? "" : ` The last answer: ${extra}`;

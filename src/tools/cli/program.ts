@@ -16,7 +16,6 @@ import { read, tail } from "./commands/read.ts";
 import { shards } from "./commands/shards.ts";
 import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
-import { subscriptions } from "./commands/subscriptions.ts";
 import { tenants, token } from "./commands/tenants.ts";
 import { helpAdvice } from "./failure.ts";
 
@@ -32,7 +31,6 @@ const sections = {
     snapshot,
     handlers,
     consumers,
-    subscriptions,
   },
   "Build:": { init, dev, token, bench, rehearse },
   "Operate:": {

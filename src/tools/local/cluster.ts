@@ -81,7 +81,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     ...options,
     name: "timberline",
     script: await workerScript(options.entryPoint),
-    objects: { NODES: "TimberlineNode", DISPATCHERS: "TimberlineDispatcher" },
+    objects: { NODES: "TimberlineNode", RUNNERS: "TimberlineRunner" },
     buckets: ["ARCHIVE"],
     vars: variables(options, data),
     data: data.path,
@@ -104,7 +104,7 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
     REGIONS: REGIONS.slice(0, options.nodes).join(","),
     SHARDS: String(shards),
     ...(options.vars?.DISTANT !== "on" && nearTiming),
-    // The nodes, the Worker and the dispatcher share one thread here.
+    // The nodes, the Worker and the runners share one thread here.
     TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
     LOCAL: "on",
     PLAN: "paid",

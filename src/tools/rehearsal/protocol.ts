@@ -5,7 +5,7 @@ import type { Timberline } from "../../client/timberline.ts";
 /** The Worker's objects: binding name to class name. */
 export const trialObjects = {
   NODES: "TimberlineNode",
-  DISPATCHERS: "TimberlineDispatcher",
+  RUNNERS: "TimberlineRunner",
   PROBES: "Probe",
 } as const;
 

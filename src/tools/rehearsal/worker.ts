@@ -17,7 +17,7 @@ import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { type Outage, type ProbeRequest, perform, probedLog, timed, trialPaths } from "./protocol.ts";
 
-export { TimberlineCache, TimberlineDispatcher } from "../../worker.ts";
+export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
 
 interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;

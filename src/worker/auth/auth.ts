@@ -8,9 +8,9 @@ import {
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
+import { DEAD_LETTERS, declarations } from "../../protocol/handlers/declarations.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
-import { DEAD_LETTERS, declarations } from "../../protocol/subscriptions/declarations.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
@@ -76,8 +76,8 @@ function grantBySite(permissions: Permissions | null): Grant {
     );
   const { actions, prefix, expiresAt = null, limits } = permissions;
   if (limits === undefined) return { actions, prefix, expiresAt };
-  const { appendsPerSecond = null, bytes = null, logs = null, subscriptions = null } = limits;
-  return { actions, prefix, expiresAt, limits: { appendsPerSecond, bytes, logs, subscriptions } };
+  const { appendsPerSecond = null, bytes = null, logs = null } = limits;
+  return { actions, prefix, expiresAt, limits: { appendsPerSecond, bytes, logs } };
 }
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
@@ -100,9 +100,7 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
   const { claims } = await import("../../protocol/auth/claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
-    throw unauthorized(
-      "The claim `limits` takes only the whole numbers appends_per_second, bytes, logs and subscriptions.",
-    );
+    throw unauthorized("The claim `limits` takes only the whole numbers appends_per_second, bytes and logs.");
   if (!parsed.success) {
     const where = claim === null ? "" : ` in "${claim}"`;
     throw unauthorized(

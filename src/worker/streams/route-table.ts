@@ -1,17 +1,15 @@
 import type { MiddlewareHandler } from "hono";
-import { Problem, problemIn } from "../../protocol/http/problem.ts";
-import { prefixOf } from "../../protocol/platform/env.ts";
-import { problemCode } from "../../protocol/subscriptions/refusal.ts";
+import { Problem } from "../../protocol/http/problem.ts";
 import type { Api } from "../../routing/context.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import { type LazyApp, routesIn } from "../http/lazy-app.ts";
-import type { AppEnv } from "../http/request-context.ts";
 import { headerDocs } from "./header-docs.ts";
 
 const stream = "/v1/stream/{path}";
-const keys = "/v1/stream/__ds/jwks.json";
-const subscriptions = "/v1/stream/__ds/subscriptions";
-const subscription = `${subscriptions}/{id}`;
+
+const noSubscriptions =
+  "Paths below __ds/ are reserved for subscriptions, which Timberline does not have. " +
+  "To run code or call a webhook when records arrive, declare a handler: see docs/reference/handlers.md.";
 
 /** The routes of a stream, in the order of the document. */
 const modules = [
@@ -25,21 +23,6 @@ const modules = [
   routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${stream}` }),
 ];
 
-const controlRoutes = routesIn(() => import("../subscriptions/routes.ts"), "subscriptions", {
-  listWebhookKeys: `get ${keys}`,
-  revokeWebhookKeys: `delete ${keys}`,
-  putSubscription: `put ${subscription}`,
-  listSubscriptions: `get ${subscriptions}`,
-  getSubscription: `get ${subscription}`,
-  deleteSubscription: `delete ${subscription}`,
-  linkStreams: `post ${subscription}/streams`,
-  unlinkStream: `delete ${subscription}/streams/{path}`,
-  claimWake: `post ${subscription}/claim`,
-  answerWake: `post ${subscription}/callback`,
-  acknowledgeWake: `post ${subscription}/ack`,
-  releaseWake: `post ${subscription}/release`,
-});
-
 /** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
@@ -50,18 +33,15 @@ const secure: MiddlewareHandler = async (c, next) => {
 };
 
 /**
- * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The reserved control routes
- * (§6, §7) come first, because their paths would be stream paths otherwise.
+ * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The paths that are reserved for
+ * subscriptions (§6, §7) come first, because they would be stream paths otherwise.
  */
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsCors);
   app.use("/v1/stream/*", secure, shared);
-  const reserved = "/v1/stream/__ds/*";
-  app.on("ALL", reserved, protocolErrors);
-  controlRoutes(app, api);
   // A slash in a path may also be written %2F.
-  app.on("ALL", [reserved, "/v1/stream/:reserved{__ds%2[Ff].*}"], (c) => {
-    throw new Problem("route-not-found", `There is no ${c.req.method} ${prefixOf(c.env)}${c.req.path}.`);
+  app.on("ALL", ["/v1/stream/__ds/*", "/v1/stream/:reserved{__ds%2[Ff].*}"], () => {
+    throw new Problem("route-not-found", noSubscriptions);
   });
   for (const addTo of modules) addTo(app, api);
 }
@@ -80,18 +60,4 @@ const streamsCors: CorsPolicy = {
   ],
   exposeHeaders: [...new Set([...problemHeaders, ...Object.keys(headerDocs)])],
   originsByDefault: "*",
-};
-
-/**
- * Gives all errors below `__ds` the protocol's form (Durable Streams §7.1), so that a client finds the reason in one place. A
- * problem keeps its status, headers and fields.
- */
-const protocolErrors: MiddlewareHandler<AppEnv> = async (c, next) => {
-  await next();
-  const { headers, status } = c.res;
-  if (headers.get("Content-Type") !== "application/problem+json") return;
-  const { kind, message, options } = await problemIn(c.res);
-  const error = { code: problemCode(kind), message, ...options.members };
-  c.res = new Response(JSON.stringify({ error }), { status, headers });
-  c.header("Content-Type", "application/json");
 };

@@ -50,7 +50,7 @@ class SlowNodes extends FakeNodes {
 
 const nodes = new SlowNodes();
 /** There is no dispatcher here, so the routes of subscriptions run only up to their call to it. */
-const env = { ...vars, DISPATCHERS: unreachable } as Env;
+const env = { ...vars, RUNNERS: unreachable } as Env;
 let now = 0;
 const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep: () => setImmediate() });
 const app = createWholeApp(api);

@@ -1,6 +1,6 @@
 import { client, handle } from "../../../src/index.ts";
 
-export { default, TimberlineDispatcher, TimberlineNode, TimberlineService } from "../../../src/index.ts";
+export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
 // It appends without an id, so that a replay can be seen.
 handle<number>("invoicing", { logs: "sales/*", maxRetries: 0 }, async ({ records }) => {

@@ -1,7 +1,7 @@
 import worker, { TimberlineNode as Node } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 
-export { TimberlineDispatcher, TimberlineService } from "../../../src/index.ts";
+export { TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
 /** The nodes that are lost, by name. The Worker and its objects share it on one machine. */
 const lost = new Set<string | undefined>();

@@ -4,7 +4,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
-import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineRunner as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
 import { dispatcher } from "./copier.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
@@ -29,7 +29,7 @@ export class TimberlineNode extends Node {
 }
 
 /** The production dispatcher, which can be crashed as a node can. It is where the Worker is. */
-export class TimberlineDispatcher extends Dispatcher {
+export class TimberlineRunner extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
     fireByThisClock(ctx.storage);
     super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
@@ -43,10 +43,10 @@ export class TimberlineDispatcher extends Dispatcher {
 }
 
 /** The object that a query names: a node of a shard of `main`, or the dispatcher. */
-function objectAt(query: URLSearchParams, { NODES, DISPATCHERS }: Env): DurableObjectStub {
+function objectAt(query: URLSearchParams, { NODES, RUNNERS }: Env): DurableObjectStub {
   const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
   const place = Number(query.get("place"));
-  return place === WORKER ? DISPATCHERS.getByName("main") : NODES.getByName(`${shard}/${place}`);
+  return place === WORKER ? RUNNERS.getByName("main") : NODES.getByName(`${shard}/${place}`);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */

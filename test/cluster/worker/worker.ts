@@ -4,7 +4,7 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
-import worker, { TimberlineDispatcher as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineRunner as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
 
 function report(kind: string, { id }: DurableObjectState): void {
   const { name, jurisdiction = "" } = id;
@@ -30,7 +30,7 @@ export class TimberlineNode extends Node {
   }
 }
 
-export class TimberlineDispatcher extends Dispatcher {
+export class TimberlineRunner extends Dispatcher {
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, misled(ctx, env));
     report("dispatcher", ctx);

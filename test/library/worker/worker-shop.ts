@@ -2,7 +2,7 @@ import { Hono } from "hono";
 import * as z from "zod";
 import { client, type HandlerOptions, handle, timberline } from "../../../src/index.ts";
 
-export { TimberlineDispatcher, TimberlineNode } from "../../../src/index.ts";
+export { TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
 const options = { logs: "orders/*", schema: z.object({ price: z.number() }), maxRetries: 0, retryDelay: 10 };
 

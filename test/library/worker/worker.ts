@@ -2,7 +2,7 @@ import { Hono } from "hono";
 import { getCookie } from "hono/cookie";
 import { client, TimberlineNode as Node, type Permissions, timberline } from "../../../src/index.ts";
 
-export { TimberlineCache, TimberlineDispatcher, TimberlineService } from "../../../src/index.ts";
+export { TimberlineCache, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
 type NodeParts = ConstructorParameters<typeof Node>;
 

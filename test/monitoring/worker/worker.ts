@@ -4,7 +4,7 @@ import { paths } from "../../../src/protocol/transport/calls.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 
-export { TimberlineDispatcher } from "../../../src/dispatcher/dispatcher.ts";
+export { TimberlineRunner } from "../../../src/runner/timberline-runner.ts";
 
 /** By node, such as `main/2`. All objects of a local cluster share their memory. */
 const faults = new Map<string, Fault>();

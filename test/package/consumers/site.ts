@@ -2,11 +2,11 @@
 import { Hono } from "hono";
 import { type Permissions, TimberlineNode, type TimberlineService, timberline } from "timberline";
 
-export { TimberlineDispatcher } from "timberline";
+export { TimberlineRunner } from "timberline";
 
 interface Env {
   readonly NODES: DurableObjectNamespace;
-  readonly DISPATCHERS: DurableObjectNamespace;
+  readonly RUNNERS: DurableObjectNamespace;
   readonly LOG: Service<typeof TimberlineService>;
   readonly ADMIN: string;
 }

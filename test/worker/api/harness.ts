@@ -104,7 +104,7 @@ export class Harness {
     const { cf, ...rest } = init;
     const request = new Request(`${this.#root}${path}`, { method, ...rest });
     if (cf !== undefined) Object.defineProperty(request, "cf", { value: cf });
-    const env = { DISPATCHERS: unreachable, ...this.#vars };
+    const env = { RUNNERS: unreachable, ...this.#vars };
     const response = await this.#app.request(request, undefined, env, this.execution);
     const isOwn = response.status !== 101 && path.startsWith(this.#prefix);
     if (isOwn && !response.headers.has("Cache-Control"))

@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type Declaration, declarations } from "../../../src/protocol/subscriptions/declarations.ts";
+import { type Declaration, declarations } from "../../../src/protocol/handlers/declarations.ts";
 import { CLOCK_TOLERANCE_S } from "../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 

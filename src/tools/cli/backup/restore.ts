@@ -1,22 +1,11 @@
-import { isProblem, TimberlineError } from "../../../client/errors.ts";
-import type { Subscription, SubscriptionSettings } from "../../../client/subscription.ts";
-import type { Timberline } from "../../../client/timberline.ts";
 import { count } from "../../../client/wording/text.ts";
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
-import type { FoundLog } from "../../../core/backup/found-logs.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
 import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
-import { matchesGlob } from "../../../protocol/subscriptions/glob.ts";
-import {
-  decodeSubscription,
-  type Link,
-  type Subscription as SavedSubscription,
-  type SubscriptionConfiguration,
-} from "../../../protocol/subscriptions/state.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure, misuse, sentenceOf } from "../failure.ts";
+import { exitCodes, Failure, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { answer, resumable, withProgress } from "../output.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
@@ -28,15 +17,12 @@ interface RestoreOptions {
   readonly as?: string;
   readonly until?: RestorePoint;
   readonly keepAll?: true;
-  readonly subscriptions?: true;
 }
 
 /** Restores what the options select into the cluster that the global options name. */
 export async function restore(paths: readonly string[], options: RestoreOptions): Promise<void> {
-  const { log, as = log, until = theEnd, verify, keepAll = false, subscriptions = false } = options;
+  const { log, as = log, until = theEnd, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
-  if (subscriptions && log !== undefined)
-    throw misuse("--subscriptions is for the whole cluster, and not for --log.");
   for (const path of paths) await assertRegularFile(path);
   const contents = await contentsOf(sectionsIn(paths), until);
   if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
@@ -58,7 +44,6 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
     await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
-    if (subscriptions) await restoreSubscriptions(timberline, contents);
   });
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
@@ -81,7 +66,7 @@ function nameOf({ cluster, shards }: Contents, { index, time: last }: RestorePoi
   return `${cluster}@${entries}/${shards.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
 }
 
-function summaryOf({ cluster, shards, subscriptions }: Contents, { targets }: Selection) {
+function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
   const logs = targets.filter(({ log }) => !log.deleted);
   const records = logs.reduce((sum, { log }) => sum + Math.max(0, log.tail - log.state.earliest), 0);
   const incomplete = logs.filter(({ log }) => isIncomplete(log)).map(({ name }) => name);
@@ -93,7 +78,6 @@ function summaryOf({ cluster, shards, subscriptions }: Contents, { targets }: Se
     records,
     incomplete,
     ...(lost.length > 0 && { lost }),
-    subscriptions: [...subscriptions.keys()],
   };
   return { cluster, ...momentOf(shards), ...facts };
 }
@@ -112,7 +96,7 @@ const headline = ({ cluster, logs, records }: Summary, moment: string): string =
 
 /** What does not come back as the user may expect it. */
 function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
-  const { incomplete, lost, subscriptions } = summary;
+  const { incomplete, lost } = summary;
   const names = (logs: typeof targets): string => logs.map(({ name }) => name).join(", ");
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   const gaps = targets.flatMap(({ log, name, state }) => (log.hasGap ? `${name} at ${state.earliest}` : []));
@@ -130,69 +114,5 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
     gaps.length > 0 && `These logs begin after records that the salvage lacks: ${gaps.join(", ")}.`,
     aged.length > 0 &&
       `By their settings, these logs at once drop the records that are too old by now: ${names(aged)}. To keep them, restore with --keep-all, under another name or into a new cluster.`,
-    options.log === undefined &&
-      subscriptions.length > 0 &&
-      `Its subscriptions ${options.subscriptions ? "too" : "come back only with --subscriptions"}: ${subscriptions.join(", ")}.`,
   ].filter((line) => typeof line === "string");
-}
-
-/**
- * Creates the subscriptions of a backup again, each with its tenant and positions. Their logs must exist. A subscription whose id is
- * taken stays as it is. If the server refuses some subscriptions, this creates the others and then throws `Failure`.
- */
-async function restoreSubscriptions(
-  timberline: Timberline,
-  { subscriptions, logs }: Contents,
-): Promise<void> {
-  const taken = new Set((await timberline.subscriptions()).map(({ id }) => id));
-  const byName = new Map(logs.map((log) => [log.name, log]));
-  const refused: string[] = [];
-  for (const [id, metadata] of subscriptions) {
-    if (taken.has(id)) continue;
-    const saved = decodeSubscription(metadata);
-    try {
-      await recreate(timberline.subscription(id), saved, byName);
-    } catch (error) {
-      const isInvalid = error instanceof TimberlineError && [400, 409].includes(error.problem.status);
-      if (!isInvalid && !isProblem(error, "quota-exceeded")) throw error;
-      refused.push(`${id} (${sentenceOf(error)})`);
-    }
-  }
-  if (refused.length > 0)
-    throw new Failure(`The logs are there, but not these subscriptions: ${refused.join(", ")}.`);
-}
-
-async function recreate(
-  subscription: Subscription,
-  { configuration, links, prefix, limits }: SavedSubscription,
-  logs: ReadonlyMap<string, FoundLog>,
-): Promise<void> {
-  const { pattern, streams } = configuration;
-  const from = new Map(links.map((link) => [link.path, firstUnacked(link, logs.get(link.path))]));
-  // The settings still name logs that were unlinked later. Keep the settings: a program may send them at each start.
-  const unlinked = streams.filter((path) => !from.has(path));
-  // If the pattern matches such a log, it stays linked. It had no cursor, so none of its records is done.
-  for (const path of unlinked)
-    if (pattern === null || !matchesGlob(pattern, path)) from.set(path, logs.get(path)?.tail ?? 0);
-  const owner = (prefix !== "" || limits !== undefined) && { tenant: { prefix, limits } };
-  await subscription.create({ ...settingsOf(configuration), ...owner, from: Object.fromEntries(from) });
-  for (const path of unlinked) await subscription.unlink(path);
-}
-
-function settingsOf(configuration: SubscriptionConfiguration): SubscriptionSettings {
-  const { pattern, streams: logs, webhookUrl, wakeStream, leaseTtlMs: lease, description } = configuration;
-  const woken = webhookUrl === null ? { wakeLog: wakeStream ?? "" } : { webhook: webhookUrl };
-  return {
-    ...(pattern === null ? {} : { pattern }),
-    ...(description === null ? {} : { description }),
-    ...woken,
-    logs,
-    lease,
-  };
-}
-
-/** The first record of a log that is not done. If the log was deleted and created again, this is the new log's first record. */
-function firstUnacked({ log, acked }: Link, found: FoundLog | undefined): number {
-  if (found === undefined) return 0;
-  return log === null || log === found.id ? Math.min(acked, found.tail) : found.state.start;
 }

@@ -38,10 +38,6 @@ export const restore = command({
       moment,
     ),
     keepAll: option("--keep-all", "without retention and time to live, which may delete old records at once"),
-    subscriptions: option(
-      "--subscriptions",
-      "also the subscriptions, which wake workers and call webhooks from then on",
-    ),
   },
   run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restore(files, options),
 });

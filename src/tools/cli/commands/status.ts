@@ -114,8 +114,7 @@ function roleOf({ state, role, suffrage }: ClusterMember): string {
 const labels = { well: "ok", warning: "look", down: "wrong" };
 
 export const doctor = command({
-  about:
-    "Check a deployment: address, version, clock, token, nodes, regions and subscriptions. Changes nothing.",
+  about: "Check a deployment: address, version, clock, token, nodes and regions. Changes nothing.",
   example: "--context prod",
   async run() {
     for await (const check of checksOf(connect(), manifest().version)) {

@@ -31,7 +31,6 @@ const limitOptions = {
   appendsPerSecond: option("--max-appends <N>", "appends a second, or `none` for no limit", limitFrom(1)),
   bytes: option("--max-bytes <N>", "bytes in all logs with the prefix, or `none`", limitFrom(0)),
   logs: option("--max-logs <N>", "logs with the prefix, or `none`", limitFrom(0)),
-  subscriptions: option("--max-subscriptions <N>", "subscriptions, or `none`", limitFrom(0)),
 };
 
 /** The limits that these options name; null if they name none. */
@@ -44,7 +43,7 @@ export const tenants = commandSet(
   "Show who uses what, and set limits. A tenant is all tokens with one prefix.",
   {
     ls: command({
-      about: "List the tenants that have limits or subscriptions, and the busiest ones.",
+      about: "List the tenants that have limits, and the busiest ones.",
       async run() {
         const all: Tenant[] = [];
         for await (const tenant of connect().timberline.cluster().tenants()) all.push(tenant);

@@ -8,7 +8,7 @@ const longPollTimeoutMs = 25_000;
 export function prepareSuite() {
   const { CONFORMANCE_URL: baseUrl = "", CONFORMANCE_TOKEN: token } = process.env;
   if (token !== undefined) addToken(new URL(baseUrl).origin, token);
-  return { baseUrl, longPollTimeoutMs, subscriptions: true };
+  return { baseUrl, longPollTimeoutMs };
 }
 
 function addToken(origin: string, token: string): void {

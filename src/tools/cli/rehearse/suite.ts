@@ -9,10 +9,6 @@ import { checked, type Finding, findTool, notRun, runTool, type Trial } from "./
 const suiteName = "@durable-streams/server-conformance-tests";
 const what = "public suite";
 
-/** These four tests wait for a webhook on this machine, which a deployed Worker must not call. */
-const needLocalWebhook =
-  "a webhook subscription|webhook synchronous|webhook callback|explicit subscription streams";
-
 /** The part of Vitest's JSON report that is used. */
 interface Results {
   readonly testResults: readonly {
@@ -36,7 +32,7 @@ export async function publicSuite(
   await mkdir(cwd);
   await writeFile(join(cwd, "suite.test.mjs"), await testFile(tool));
   const test = {
-    testNamePattern: `^(?!.*(?:${needLocalWebhook})).*(?:${suite})`,
+    testNamePattern: suite,
     testTimeout: 120_000,
     reporters: ["json"],
     outputFile: "results.json",

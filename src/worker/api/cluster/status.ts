@@ -6,18 +6,14 @@ import * as z from "../../../protocol/http/zod.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
-import { leftMs, type RequestContext } from "../../../routing/context.ts";
+import { type RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
-import { dispatcherOf, jurisdictionOf } from "../../../routing/jurisdiction.ts";
+import { jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
-import { unhealthyOf, unhealthyOutput } from "./subscription-health.ts";
-
-/** How long the answer about subscriptions may take, ms. */
-const subscriptionsMsMax = 2_000;
 
 type StatusOutput = z.infer<typeof statusOutput>;
 
@@ -30,10 +26,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const graceMs = 1.5 * hedgeMsOf(given.call.env);
   const ctx = { ...given, call: { ...given.call, graceMs } };
   const { api, call, shard } = ctx;
-  const [reports, delays] = await Promise.all([
-    id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id),
-    dispatcherOf(call.env, shard).delays(Math.min(subscriptionsMsMax, 1.5 * graceMs, leftMs(ctx))),
-  ]);
+  const reports = await (id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id));
   const [shown] = reports;
   const { statuses, leader } = shown.status;
   const limit = reports.find(({ status }) => status.limit !== undefined)?.status.limit;
@@ -47,7 +40,6 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
     ...(api.membership.hasSeveral(shard) && { shard: shardIdOf(shown.shard.name) }),
     ...state,
     ...(limit && { account_limit: describeLimit(limit, Date.now()) }),
-    unhealthy_subscriptions: delays && unhealthyOf(delays, Date.now()),
     follows_writers: leader?.followsWriters ?? false,
     last_transfer: transfers.toSorted((a, b) => b.at - a.at)[0] ?? null,
     configuration,
@@ -331,7 +323,6 @@ export const statusOutput = z
       })
       .optional()
       .describe("The limit of the Cloudflare account that keeps nodes from answering."),
-    unhealthy_subscriptions: unhealthyOutput,
     configuration: shardOutput.shape.configuration,
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
@@ -358,7 +349,6 @@ export const statusOutput = z
       commit_index: 9,
       asleep: false,
       storage_full: false,
-      unhealthy_subscriptions: [],
       follows_writers: true,
       last_transfer: null,
       configuration: configurationExample,

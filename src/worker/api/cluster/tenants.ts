@@ -18,7 +18,6 @@ import {
   notOlderThan,
   type RequestContext,
 } from "../../../routing/context.ts";
-import { dispatcherOf } from "../../../routing/jurisdiction.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
@@ -27,7 +26,7 @@ import { countShards, statusOfCluster } from "./cluster-status.ts";
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
 const pageMax = 20;
 
-/** How long the members and the dispatcher may take to report on the tenants, ms. */
+/** How long the members may take to report on the tenants, ms. */
 const activityMs = 2_000;
 
 const tenantParams = z.object({
@@ -41,11 +40,10 @@ const count = (description: string) => z.int().describe(description);
 
 const example = {
   prefix: "acme:",
-  limits: { appends_per_second: 100, bytes: 1_000_000_000, logs: null, subscriptions: null },
+  limits: { appends_per_second: 100, bytes: 1_000_000_000, logs: null },
   logs: 3,
   bytes: 52_480,
   complete: true,
-  subscriptions: 1,
   activity: { work_ms: 412, requests: 2, waiting: 0, sockets: 5 },
 };
 
@@ -56,7 +54,6 @@ const tenantOutput = z
     logs: count("Logs whose names begin with the prefix."),
     bytes: count("What these logs hold, as `limits.bytes` counts it."),
     complete: z.boolean().describe("False: it has more logs than were counted."),
-    subscriptions: z.int().nullable().describe("Its subscriptions; null: not known now."),
     activity: z
       .object({
         work_ms: count("The estimated processor time of its work since the nodes last started."),
@@ -80,7 +77,7 @@ const tenantsOutput = z
 /** `GET /v1/cluster/tenants`. */
 export const listTenants = route({
   summary: "Who uses what",
-  description: "The tenants that have stored limits or subscriptions, and the busiest ones of each node.",
+  description: "The tenants that have stored limits, and the busiest ones of each node.",
   allows: "read",
   query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
@@ -90,8 +87,8 @@ export const listTenants = route({
     const stored = { kind: "metadata-list", name: TENANTS_LOG, ...range } as const;
     const { result } = await ask(ctx, stored, newest);
     const entries = result.kind === "metadata-list" ? result.entries : [];
-    const reported = await activityOf(ctx, true);
-    const active = [...reported.measures.map(({ tenant }) => tenant), ...(reported.owners?.keys() ?? [])];
+    const reported = await activityOf(ctx);
+    const active = reported.map(({ tenant }) => tenant);
     const all = [...new Set([...active, ...entries.map(({ key }) => key)])]
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
       .sort();
@@ -115,7 +112,7 @@ export const getTenant = route({
   async handle({ c, params, grant, context }) {
     const ctx = await context();
     const usages = await usageOf(ctx, [params.prefix], newest);
-    const reported = await activityOf(ctx, grant.prefix === "");
+    const reported = grant.prefix === "" ? await activityOf(ctx) : [];
     return c.json(usages.map((usage) => tenantOf(usage, reported))[0]);
   },
 });
@@ -180,24 +177,15 @@ async function storedIn(there: RequestContext, prefix: string, fresh: Freshness)
   return { stored: entry?.key === prefix ? entry.value : null, index };
 }
 
-/** What the objects of a cluster report about its tenants. */
-interface Activity {
-  readonly measures: readonly TenantMeasures[];
-  readonly owners: ReadonlyMap<string, number> | null;
-}
-
-/** Only the owner of the cluster gets `asksMembers`, because the work for a member's status counts towards no tenant's quota. */
-async function activityOf({ api, call, shard }: RequestContext, asksMembers: boolean): Promise<Activity> {
+/** What the members report about tenants. Only the cluster's owner may ask: no tenant pays for this work. */
+async function activityOf({ api, call, shard }: RequestContext): Promise<readonly TenantMeasures[]> {
   const deadline = api.world.now() + activityMs;
-  const [reports, owners] = await Promise.all([
-    asksMembers ? statusOfCluster({ api, call: { ...call, deadline }, shard }) : [],
-    dispatcherOf(call.env, shard).owners(activityMs),
-  ]);
+  const reports = await statusOfCluster({ api, call: { ...call, deadline }, shard });
   const statuses = reports.flatMap(({ status }) => status.statuses);
-  return { measures: statuses.flatMap(({ measures }) => measures?.tenants ?? []), owners };
+  return statuses.flatMap(({ measures }) => measures?.tenants ?? []);
 }
 
-function tenantOf(usage: Usage, { measures, owners }: Activity): TenantOutput {
+function tenantOf(usage: Usage, measures: readonly TenantMeasures[]): TenantOutput {
   const own = measures.filter(({ tenant }) => tenant === usage.prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
     Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
@@ -207,17 +195,11 @@ function tenantOf(usage: Usage, { measures, owners }: Activity): TenantOutput {
     waiting: sum("waiting"),
     sockets: sum("sockets"),
   };
-  return { ...withSubscriptions(usage, owners), activity: own.length === 0 ? null : activity };
-}
-
-/** Adds the subscriptions of all tenants whose prefixes begin with this one. `owners`: how many each tenant has. */
-export function withSubscriptions(usage: Usage, owners: Activity["owners"]): Omit<TenantOutput, "activity"> {
-  const within = [...(owners ?? [])].filter(([owner]) => owner.startsWith(usage.prefix));
-  return { ...usage, subscriptions: owners && within.reduce((sum, [, count]) => sum + count, 0) };
+  return { ...usage, activity: own.length === 0 ? null : activity };
 }
 
 /** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
-type Usage = Omit<TenantOutput, "subscriptions" | "activity">;
+export type Usage = Omit<TenantOutput, "activity">;
 
 /**
  * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough

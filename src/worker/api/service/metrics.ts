@@ -3,18 +3,16 @@ import { shardIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { nullIfProblem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { SubscriptionDelays } from "../../../protocol/transport/status.ts";
 import { ask, askShard, notOlderThan, type RequestContext } from "../../../routing/context.ts";
-import { dispatcherOf } from "../../../routing/jurisdiction.ts";
 import type { Shard } from "../../../routing/shard.ts";
 import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, memberStates } from "../cluster/status.ts";
-import { usageOf, withSubscriptions } from "../cluster/tenants.ts";
-import { by, exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
+import { type Usage, usageOf } from "../cluster/tenants.ts";
+import { exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
-/** The time limit for subscriptions, consumers and tenants once the members have answered, ms. */
+/** The time limit for consumers and tenants once the members have answered, ms. */
 const othersMsMax = 2_000;
 
 /** A query parameter with at most ten names, separated by commas. */
@@ -48,7 +46,7 @@ const metricsQuery = z.strictObject({
 export const metrics = route({
   summary: "Metrics of the cluster, in the text format of Prometheus",
   description:
-    "Asks each member and the object of the subscriptions, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
+    "Asks each member, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
   allows: "read",
   problems: ["cluster-not-found"],
   query: metricsQuery,
@@ -68,14 +66,12 @@ export const metrics = route({
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await context(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
-    const [delays, consumption, usage] = await Promise.all([
-      dispatcherOf(c.env, cluster).delays(othersMs),
+    const [consumption, usage] = await Promise.all([
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
-      tenantUsage(later, query.tenants, othersMs).catch(nullIfProblem),
+      usageOf(later, [...new Set(query.tenants)], here).catch(nullIfProblem),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
-      exposition("timberline_", subscriptionMetrics, delays && [delays], () => whole),
       exposition(
         "timberline_consumer_",
         consumerMetrics,
@@ -143,23 +139,6 @@ function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): 
   );
 }
 
-const subscriptionMetrics = [
-  ...delayMetrics("waiting", "whose wake no worker has claimed"),
-  ...delayMetrics("failing", "whose last delivery failed, or whose last wake ended without progress"),
-  ...delayMetrics("stopped", "that failed too often, so that only new records wake them"),
-];
-
-function delayMetrics(state: keyof SubscriptionDelays, which: string): readonly Metric<SubscriptionDelays>[] {
-  return [
-    gauge(`subscriptions_${state}`, `Subscriptions ${which}.`, (delays) => delays[state].count),
-    gauge(
-      `subscription_${state}_since_timestamp_seconds`,
-      `Since when a subscription is ${state}, seconds since the epoch. Only the ten earliest are reported.`,
-      (delays) => by("subscription", delays[state].longest).map((ms) => ({ ...ms, value: ms.value / 1000 })),
-    ),
-  ];
-}
-
 /** The nearest node's own rows are enough, so a cluster that sleeps is not woken. */
 const here = notOlderThan(0);
 
@@ -195,13 +174,8 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
   });
 }
 
-/** What a tenant holds. `subscriptions` is null if the dispatcher does not answer. */
-type TenantUsage = ReturnType<typeof withSubscriptions>;
-
-const tenantMetrics: readonly Metric<TenantUsage>[] = [
-  gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs, subscriptions }) =>
-    byResource({ bytes, logs, subscriptions }),
-  ),
+const tenantMetrics: readonly Metric<Usage>[] = [
+  gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs }) => byResource({ bytes, logs })),
   gauge("limit", "The tenant's stored limits, by resource.", ({ limits }) => byResource(limits)),
 ];
 
@@ -209,17 +183,4 @@ function byResource(values: Readonly<Record<string, number | null>>) {
   return Object.entries(values).flatMap(([resource, value]) =>
     value === null ? [] : { labels: { resource }, value },
   );
-}
-
-async function tenantUsage(
-  ctx: RequestContext,
-  prefixes: readonly string[],
-  timeoutMs: number,
-): Promise<readonly TenantUsage[]> {
-  if (prefixes.length === 0) return [];
-  const [usages, owners] = await Promise.all([
-    usageOf(ctx, [...new Set(prefixes)], here),
-    dispatcherOf(ctx.call.env, ctx.shard).owners(timeoutMs),
-  ]);
-  return usages.map((usage) => withSubscriptions(usage, owners));
 }

@@ -1,5 +1,5 @@
+import { matchesGlob } from "../../core/handlers/pattern.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
-import { matchesGlob } from "./glob.ts";
 
 /** A handler as the Worker's code declares it. `HandlerOptions` explains the fields. */
 export interface Declaration {
@@ -32,7 +32,7 @@ export interface WireBatch {
   readonly signal: AbortSignal;
 }
 
-/** The handlers of this version of the code. The nodes and the dispatcher run the Worker's module, so each knows them (decision 34). */
+/** The handlers of this version of the code. The nodes and the runners run the Worker's module, so each knows them (decision 36). */
 export const declarations: Declaration[] = [];
 
 export const DEAD_LETTERS = "dead-letters/";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { literalPrefix, matchesGlob } from "../../src/protocol/subscriptions/glob.ts";
+import { literalPrefix, matchesGlob } from "../../../src/core/handlers/pattern.ts";
 
 test.each([
   ["events/abc", "events/abc", true],
