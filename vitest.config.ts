@@ -19,7 +19,7 @@ const maxWorkers = 4;
 
 /** The tests without a cluster. To load and to warm up the code takes longer than most of them, so they share processes. */
 const core = [
-  "test/{core,protocol,routing,node,dispatcher,worker,dashboard}/**/*.test.ts",
+  "test/{core,protocol,routing,node,runner,worker,dashboard}/**/*.test.ts",
   "test/{client/wording,explore,site}/*.test.ts",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
 ];
@@ -32,7 +32,6 @@ const loners = [
   // They look at what a module remembers.
   "test/worker/http/provider-tokens.test.ts",
   "test/routing/account-limit.test.ts",
-  "test/dispatcher/verify-webhook.test.ts",
   "test/core/soft-invariant.test.ts",
   // It measures processor time.
   "test/worker/api/costs.test.ts",
@@ -41,7 +40,7 @@ const loners = [
 /** The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long as to start a cluster. */
 const cluster = [
   "test/{cluster,apis,library,monitoring,tools/strict}/*.test.ts",
-  "test/client/{log,logs-and-cluster,subscriptions,*-cluster}.test.ts",
+  "test/client/{log,logs-and-cluster,*-cluster}.test.ts",
   "test/tools/cli/{platform-limits,tenants}.test.ts",
 ];
 

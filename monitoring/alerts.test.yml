@@ -17,8 +17,6 @@ tests:
       - { series: 'timberline_node_storage_limit_bytes{cluster="main",node="1",region="weur"}', values: "10000000000x60" }
       - { series: 'timberline_node_storage_full{cluster="main",node="1",region="weur"}', values: "0x60" }
       - { series: 'timberline_node_archive_failures_total{cluster="main",node="1",region="weur"}', values: "0x20 3x40" }
-      - { series: 'timberline_subscription_failing_since_timestamp_seconds{cluster="main",subscription="mail"}', values: "_x42 2520x8" }
-      - { series: 'timberline_subscription_waiting_since_timestamp_seconds{cluster="main",subscription="bills"}', values: "0+60x60" }
       - { series: 'timberline_consumer_lag_records{cluster="main",log="orders",consumer="slow"}', values: "900x60" }
       - { series: 'timberline_consumer_position{cluster="main",log="orders",consumer="slow"}', values: "0+1x60" }
       - { series: 'timberline_consumer_lag_records{cluster="main",log="orders",consumer="done"}', values: "0x60" }
@@ -39,8 +37,6 @@ tests:
       - { eval_time: 50m, alertname: TimberlineDamagedRows }
       - { eval_time: 50m, alertname: TimberlineDamagedEntries }
       - { eval_time: 35m, alertname: TimberlineArchiveFails }
-      - { eval_time: 50m, alertname: TimberlineSubscriptionFails }
-      - { eval_time: 50m, alertname: TimberlineSubscriptionWaits }
       - { eval_time: 50m, alertname: TimberlineConsumerStandsStill }
 
   - name: two of three nodes are lost, and the third leads no more
@@ -235,29 +231,12 @@ tests:
               summary: The cluster main can't use its archive, so old records can't be read and the nodes fill up.
               runbook: docs/guides/incidents.md#the-archive-fails
 
-  - name: a webhook fails, no worker claims, and a consumer has stopped
+  - name: a consumer has stopped
     interval: 1m
     input_series:
-      - { series: 'timberline_subscription_failing_since_timestamp_seconds{cluster="main",subscription="mail"}', values: "60x60" }
-      - { series: 'timberline_subscription_waiting_since_timestamp_seconds{cluster="main",subscription="bills"}', values: "120x60" }
       - { series: 'timberline_consumer_lag_records{cluster="main",log="orders",consumer="billing"}', values: "0x10 0+5x50" }
       - { series: 'timberline_consumer_position{cluster="main",log="orders",consumer="billing"}', values: "0+1x10 10x50" }
     alert_rule_test:
-      - { eval_time: 11m, alertname: TimberlineSubscriptionFails }
-      - eval_time: 12m
-        alertname: TimberlineSubscriptionFails
-        exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, subscription: mail }
-            exp_annotations:
-              summary: Deliveries of the subscription mail of main have failed for 11m 0s, so look at its webhook or wake stream.
-              runbook: docs/guides/incidents.md#a-subscription-fails-or-waits
-      - eval_time: 13m
-        alertname: TimberlineSubscriptionWaits
-        exp_alerts:
-          - exp_labels: { severity: warning, cluster: main, subscription: bills }
-            exp_annotations:
-              summary: The subscription bills of main has waited for a worker for 11m 0s, so start workers.
-              runbook: docs/guides/incidents.md#a-subscription-fails-or-waits
       - { eval_time: 44m, alertname: TimberlineConsumerStandsStill }
       - eval_time: 50m
         alertname: TimberlineConsumerStandsStill

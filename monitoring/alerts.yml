@@ -95,20 +95,6 @@ groups:
           summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its {{ $labels.threshold }} threshold and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
           runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
 
-      - alert: TimberlineSubscriptionFails
-        expr: time() - timberline_subscription_failing_since_timestamp_seconds > 600
-        labels: { severity: warning }
-        annotations:
-          summary: Deliveries of the subscription {{ $labels.subscription }} of {{ $labels.cluster }} have failed for {{ $value | humanizeDuration }}, so look at its webhook or wake stream.
-          runbook: docs/guides/incidents.md#a-subscription-fails-or-waits
-
-      - alert: TimberlineSubscriptionWaits
-        expr: time() - timberline_subscription_waiting_since_timestamp_seconds > 600
-        labels: { severity: warning }
-        annotations:
-          summary: The subscription {{ $labels.subscription }} of {{ $labels.cluster }} has waited for a worker for {{ $value | humanizeDuration }}, so start workers.
-          runbook: docs/guides/incidents.md#a-subscription-fails-or-waits
-
       - alert: TimberlineConsumerStandsStill
         expr: timberline_consumer_lag_records > 0 and changes(timberline_consumer_position[5m]) == 0
         for: 30m

@@ -68,8 +68,6 @@ try {
         await victim.append(5);
         return (await prometheus.count(query)) > 0;
       });
-  await fires("TimberlineSubscriptionWaits");
-  await fires("TimberlineSubscriptionFails");
   await fires("TimberlineConsumerStandsStill");
   await fires("TimberlineUnsteadyLeadership", async () => {
     const { leader } = await currentLeader(cluster.url);

@@ -18,11 +18,11 @@ const FACTOR_MAX = 2;
 const USAGE = `Usage: npm run neighbour -- [options]
 
 Starts a new local cluster with tokens. Tenant b appends and reads, first alone, and then while tenant a does all at once what
-could slow it down or lock it out: long polls that hang up, lists, large and malformed bodies, consumers, subscriptions and
+could slow it down or lock it out: long polls that hang up, lists, large and malformed bodies, consumers and
 sessions. Exits with 1 if b is refused anything, or if its median wait is ${FACTOR_MAX} times as long or more.
 
   --seconds N    How long each part lasts (default ${SECONDS})
-  --only NAMES   Only these attacks, by commas: polls, lists, appends, consumers, brackets, slashes, subscriptions, sessions, keys
+  --only NAMES   Only these attacks, by commas: polls, lists, appends, consumers, brackets, sessions
   --help         Show this`;
 
 const secret = { ADMIN_TOKEN: crypto.randomUUID(), JWT_SECRET: crypto.randomUUID() };

@@ -26,11 +26,7 @@ test("the strict runtime is not a part of the Worker that is deployed", async ()
 test("a new isolate runs what a node needs to answer a peer, and makes no schema", async () => {
   const modules = await runAtStart("src/worker.ts");
   expect(modules).toContain("src/core/raft/raft.ts");
-  const late = [
-    "src/protocol/http/zod.ts",
-    "src/node/sessions/sockets.ts",
-    "src/dispatcher/subscriptions.ts",
-  ];
+  const late = ["src/protocol/http/zod.ts", "src/node/sessions/sockets.ts"];
   expect(late.filter((module) => modules.has(module))).toEqual([]);
 });
 

@@ -1,7 +1,5 @@
 import type { Fault } from "../../test/monitoring/worker/fault.ts";
 
-const subscriptions = "/v1/stream/__ds/subscriptions";
-
 /** A cluster to which all that is bad happens. */
 export class Victim {
   readonly #url: string;
@@ -50,21 +48,10 @@ export class Victim {
     await Promise.all(Array.from({ length: 12 }, append));
   }
 
-  /** A worker that never claims, a webhook without a server, a consumer that stands still, and a refused append. */
+  /** A consumer that stands still, and a refused append. */
   async neglect(): Promise<void> {
     await this.#send("PUT", "/v1/logs/orders");
     await this.#send("PUT", "/v1/logs/flood");
-    await this.#send("PUT", "/v1/stream/wakes", []);
-    const pattern = "orders";
-    const webhook = { url: "http://127.0.0.1:1/" };
-    // Labels need escapes for some of the characters that an id may have.
-    const waits = encodeURIComponent('waits\\"✓"');
-    await this.#send("PUT", `${subscriptions}/${waits}`, {
-      type: "pull-wake",
-      pattern,
-      wake_stream: "wakes",
-    });
-    await this.#send("PUT", `${subscriptions}/fails`, { type: "webhook", pattern, webhook });
     await this.append(2);
     await this.#send("PUT", "/v1/logs/orders/consumers/slow", { position: 1 });
     for (let nth = 0; nth < 3; nth += 1)

@@ -1,7 +1,6 @@
 /** A tenant that does all at once what others could suffer from, in a process of its own. It ignores `Retry-After`, and never stops. */
 import { once } from "node:events";
-import { createServer } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";
 
 const [url = "", token = "", only = ""] = process.argv.slice(2);
@@ -56,22 +55,9 @@ async function openSession(): Promise<void> {
     socket.send(JSON.stringify({ kind: "follow", reader, log: "a/log", from: 0, credit: 65_536 }));
 }
 
-/** A webhook that takes every call, and never says that it is done. */
-const webhook = createServer((_, response) => response.end("{}")).listen(0, "127.0.0.1");
-await once(webhook, "listening");
-const hook = JSON.stringify({
-  type: "webhook",
-  pattern: "a/log",
-  webhook: { url: `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/` },
-  lease_ttl_ms: 1_000,
-});
-const subscribe = (id: string) => ask("PUT", `/stream/__ds/subscriptions/${id}`, hook);
-
 const record = JSON.stringify({ records: [{ data: "\u0001".repeat(100_000) }] });
 const append = () => ask("POST", "/logs/a%2Flog/records", record);
 const nested = `${"[".repeat(4_194_296)}${"]".repeat(4_194_296)}`;
-const acks = [{ stream: `a${"/".repeat(60_000)}b`, offset: "0" }];
-const slashes = JSON.stringify({ wake_id: "x", generation: 1, acks });
 
 interface Attack {
   readonly prepare?: () => Promise<void>;
@@ -89,13 +75,7 @@ const attacks: Readonly<Record<string, Attack>> = {
     begin: () => loops(4, 0, (at) => ask("PUT", `/logs/a%2Flog/consumers/c${at}`, '{"position":0}')),
   },
   brackets: { begin: () => loops(1, 0, () => ask("POST", "/logs/a%2Flog/records", nested)) },
-  slashes: { begin: () => loops(1, 1_000, () => ask("POST", "/stream/__ds/subscriptions/x/ack", slashes)) },
-  subscriptions: {
-    prepare: () => times(150, (at) => subscribe(`first-${at}`)),
-    begin: () => loops(1, 100, (at) => subscribe(`more-${at}`)),
-  },
   sessions: { begin: () => loops(1, 100, openSession) },
-  keys: { begin: () => loops(1, 500, () => ask("GET", "/stream/__ds/jwks.json")) },
 };
 
 const chosen = (only === "" ? Object.keys(attacks) : only.split(",")).map((name) => {

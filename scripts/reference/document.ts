@@ -4,7 +4,6 @@ import { createWholeApp } from "../../src/worker/timberline.ts";
 /** The parts of an OpenAPI 3.1 document that this one uses. */
 export interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
-  readonly webhooks: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
 }
 

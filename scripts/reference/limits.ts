@@ -18,11 +18,6 @@ import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
-import {
-  LINKS_MAX,
-  PREFIX_LINKS_MAX,
-  SUBSCRIPTIONS_MAX,
-} from "../../src/protocol/subscriptions/configuration.ts";
 import { NODES_MAX } from "../../src/routing/shard.ts";
 import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
 import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
@@ -98,17 +93,6 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       "storage-full",
     ],
     ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],
-    [
-      "subscriptions of the tokens for one prefix",
-      count(SUBSCRIPTIONS_MAX),
-      ["[`QUOTA_EXCEEDED`](errors.md#of-subscriptions)"],
-    ],
-    [
-      "streams of all these subscriptions, counted for each",
-      count(PREFIX_LINKS_MAX),
-      ["[some are left out](subscriptions.md#streams)"],
-    ],
-    ["streams of a subscription", count(LINKS_MAX), ["[some are left out](subscriptions.md#streams)"]],
   ],
   "An instance of the Worker": [
     [

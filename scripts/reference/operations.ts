@@ -8,18 +8,11 @@ type Route = readonly [method: string, path: string, operation: Operation];
 
 const json = "application/json";
 
-/** In place of a path: the server calls it. */
-const webhook = "the address of your webhook";
-
 /**
- * The test of the docs does not run their examples: they need a wake, a split or a cluster in trouble, or answer with problems although
+ * The test of the docs does not run their examples: they need a split or a cluster in trouble, or answer with problems although
  * all is well. They are no `text`, which would be the output of the example before.
  */
 const notRun: readonly string[] = [
-  "claimWake",
-  "answerWake",
-  "acknowledgeWake",
-  "releaseWake",
   "splitShard",
   "cancelSplit",
   "purgeCluster",
@@ -32,7 +25,7 @@ const shared: readonly string[] = ["timeout_ms", "consistency", "min_index", "ac
 
 /** The operations with one of these tags, and the schemas of their bodies. */
 export function operations(...tags: readonly string[]): string {
-  const routes = Object.entries({ ...document.paths, [webhook]: document.webhooks.wake ?? {} })
+  const routes = Object.entries(document.paths)
     .flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, operation]): Route => [method.toUpperCase(), path, operation]),
     )
@@ -104,17 +97,15 @@ function answerHeaders({ responses }: Operation): readonly string[] {
 
 /** A request that works, and its answer. Nobody types a body that is not JSON. */
 function exampleOfRoute([method, path, operation]: Route): readonly string[] {
-  const { operationId, parameters = [], requestBody, responses, security } = operation;
+  const { operationId, parameters = [], requestBody, responses } = operation;
   const given = requestBody?.content[json];
   const body = given && exampleOf(given.schema);
   if (requestBody !== undefined && given === undefined) return [];
-  if (path === webhook) return [block("json", jsonText(body))];
   const answer = Object.entries(responses).find(([status]) => status.startsWith("2"))?.[1];
   if (answer === undefined) return [];
   const implied = body === undefined ? "GET" : "POST";
   const command = [
     `curl ${method === "HEAD" ? "-I " : method === implied ? "" : `-X ${method} `}${urlOf(method, path, parameters)}`,
-    ...(security?.[0]?.wake === undefined ? [] : [`-H "Authorization: Bearer $TOKEN"`]),
     ...(body === undefined ? [] : [`-H 'Content-Type: ${json}' -d '${JSON.stringify(body)}'`]),
   ];
   const taken = answer.content?.[json];

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { limits } from "./limits.ts";
 import { operations } from "./operations.ts";
-import { clientProblems, subscriptionProblems } from "./other-problems.ts";
+import { clientProblems } from "./other-problems.ts";
 import { problems } from "./problems.ts";
 
 /** What the pages of the docs take from the code, by the names in their markers. */
@@ -15,10 +15,8 @@ const parts: Readonly<Record<string, () => string>> = {
   "http-records": () => operations("records"),
   "http-service": () => operations("health", "problems"),
   "http-streams": () => operations("streams"),
-  "http-subscriptions": () => operations("subscriptions"),
   limits,
   problems,
-  "subscription-problems": subscriptionProblems,
 };
 
 function ofCommandLine(part: "commands" | "options"): string {

@@ -13,7 +13,7 @@ const backoffMsMax = 250;
 const attemptMsMin = 500;
 
 /** The problem if it is not known whether a request happened. */
-export function outcomeUnknown(cause?: unknown): Problem {
+function outcomeUnknown(cause?: unknown): Problem {
   const detail = "The answer was lost: this may have happened, or may still happen.";
   return new Problem("outcome-unknown", detail, { cause });
 }

@@ -130,7 +130,7 @@ export function inEachShard<T>(
 }
 
 /** As `inEachShard`, for any keys of shards. `known` gives those that are known so far. */
-export async function inEach<Key, T>(
+async function inEach<Key, T>(
   known: () => readonly Key[],
   work: (shard: Key) => Promise<T>,
 ): Promise<readonly T[]> {

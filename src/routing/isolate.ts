@@ -1,4 +1,3 @@
-import type { Env } from "../protocol/platform/env.ts";
 import {
   abortNode,
   askBootstrapRecord,
@@ -10,9 +9,8 @@ import {
   startNode,
 } from "../protocol/transport/calls.ts";
 import { reportingSlow } from "../protocol/transport/time.ts";
-import { type Api, createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
-import type { Call, Nodes, World } from "./world.ts";
+import type { Nodes, World } from "./world.ts";
 
 /**
  * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem `misconfigured`, so that no
@@ -59,23 +57,3 @@ export const isolate: World = {
       signal?.addEventListener("abort", end);
     }),
 };
-
-/** How long a command or a query of an object may take, ms. */
-const requestTimeoutMs = 10_000;
-
-/**
- * The API for the object with this id, which asks the cluster itself. It stays in its own jurisdiction, whatever the variable
- * says. `begin` starts a call.
- */
-export function ownCalls(
-  { jurisdiction }: DurableObjectId,
-  bindings: Env,
-): { readonly api: Api; readonly begin: () => Call } {
-  const env = { ...bindings, JURISDICTION: jurisdiction ?? "" };
-  const nodes = isolate.nodes(env);
-  const begin = (): Call => {
-    const beganAt = isolate.now();
-    return { env, nodes, deadline: beganAt + requestTimeoutMs, beganAt, location: null };
-  };
-  return { api: createApi(isolate), begin };
-}

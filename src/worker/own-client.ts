@@ -17,6 +17,6 @@ export const client: Timberline = new Timberline({
 
 /** Answers a request, and gives it all permissions. */
 export async function serveOwn(request: Request, env: Env): Promise<Response> {
-  const mount = { prefix: "", isInternal: true, authorize: async () => everything };
+  const mount = { prefix: "", authorize: async () => everything };
   return wholeApp.fetch(request, { ...env, mount }, { exports, waitUntil } as ExecutionContext);
 }

@@ -39,22 +39,12 @@ async function statusOf(probe: Probe): Promise<number> {
   return answer.status;
 }
 
-/** Makes a log, and a subscription of the same name for the routes that need one. */
-async function prepare(path: string, log: string): Promise<void> {
-  await makeLog(send, log, ["x"]);
-  if (!path.includes("/subscriptions/")) return;
-  await arrange(send, "PUT", `logs/${log}-wakes`, { content_type: "application/json" });
-  const subscription = { type: "pull-wake", pattern: `${log}/*`, wake_stream: `${log}-wakes` };
-  await arrange(send, "PUT", `stream/__ds/subscriptions/${log}`, subscription);
-  await arrange(send, "PUT", `stream/${log}/news`, "x");
-}
-
 beforeAll(() => makeFullLog(send, "acme", 7, "x".repeat(530_000)));
 
 test.each(operations)("$operationId is billed within the bounds", async (operation) => {
-  const { operationId, method, path } = operation;
-  const log = method === "GET" && !path.includes("/subscriptions/") ? "acme" : `acme-${operationId}`;
-  if (log !== "acme") await prepare(path, log);
+  const { operationId, method } = operation;
+  const log = method === "GET" ? "acme" : `acme-${operationId}`;
+  if (log !== "acme") await makeLog(send, log, ["x"]);
   const statuses: number[] = [];
   for (const [caller, most] of [
     [anonymous, bounds.anonymous],
@@ -98,7 +88,7 @@ test.each(operations.filter(({ requestBody }) => requestBody))(
   "$operationId, again and again, leaves no more in a node than the tenant's quota",
   async (operation) => {
     const log = `quota-${operation.operationId}`;
-    await prepare(operation.path, log);
+    await makeLog(send, log, ["x"]);
     await arrange(send, "POST", `logs/${log}/records`, { records: Array(rounds).fill({ data: "x" }) });
     const before = await nodeBytes();
     for (const [caller, times] of [

@@ -89,8 +89,6 @@ const costlyValues: Readonly<Record<string, readonly string[]>> = {
 
 /** The bodies that must name a log of the caller. All others come from the document. */
 const bodiesFor = (log: string, text: string): Readonly<Record<string, unknown>> => ({
-  putSubscription: { type: "pull-wake", pattern: `${log}/*`, wake_stream: `${log}-wakes` },
-  linkStreams: { streams: [log] },
   restoreLogs: pack([
     {
       kind: "restore",

@@ -46,7 +46,7 @@ const ownVars = {
   SPLIT_WRITES_PER_SECOND: "18",
 };
 
-/** Live readers, readers, consumers and subscriptions use this many of the logs. */
+/** Live readers, readers and consumers use this many of the logs. */
 const watchedCount = 12;
 /** Of the 20 writers, this many write to the watched logs. */
 const watchedWriters = 5;
@@ -104,7 +104,7 @@ await runProgram(USAGE, async () => {
   }
 });
 
-/** The 20 clients that don't write: 12 live readers, 2 readers, 3 workers of a consumer, 2 of subscriptions, and the keeper. */
+/** The 18 clients that don't write: 12 live readers, 2 readers, 3 workers of a consumer, and the keeper. */
 function planOf(count: number): Plan {
   const logOf = (at: number): LogPlan => ({
     name: `log${at}`,
@@ -119,13 +119,6 @@ function planOf(count: number): Plan {
     credit: 65_536,
     leavesAfterMax: null,
   } as const;
-  const subscribed = {
-    isExplicit: true,
-    logs: logs.slice(0, watchedCount),
-    leaseMs: 2_000,
-    workers: 1,
-    diligence: 0.8,
-  };
   return {
     seed: 1,
     logs,
@@ -139,7 +132,6 @@ function planOf(count: number): Plan {
     })),
     readers: [0, 1].map((at) => ({ name: `reader${at}`, log: logOf(at), thinkMsMax })),
     consumers: [{ name: "consumer", log: logOf(2), leaseMs: thinkMsMax, workers: 3, diligence: 0.9 }],
-    subscriptions: (["webhook", "pull-wake"] as const).map((type) => ({ ...subscribed, id: type, type })),
     faults: [],
     isRough: false,
     keeperThinkMsMax: thinkMsMax,

@@ -36,7 +36,6 @@ const plan: Plan = {
   })),
   readers: [{ name: "reader", log, thinkMsMax }],
   consumers: [],
-  subscriptions: [],
   faults: [],
   isRough: false,
   keeperThinkMsMax: thinkMsMax,

@@ -17,7 +17,7 @@ const lost: History = {
   ],
   follows: [{ reader: "f", log: "log", from: 0, seen: [], isEnded: false, faults: [] }],
   reads: [{ reader: "r", log: "log", tail: 0, beganMs: 3, endedMs: 4 }],
-  ...{ moves: [], subscriptions: [], faults: ["an impossible answer"] },
+  ...{ moves: [], faults: ["an impossible answer"] },
 };
 
 test("a history that was kept in a file is judged as it was before", () => {

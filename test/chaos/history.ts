@@ -74,46 +74,6 @@ export interface Move {
   readonly isOpen: boolean;
 }
 
-/** Positions in streams, by path. */
-export type Offsets = Readonly<Record<string, number>>;
-
-/** A stream, as a wake reports it. */
-export interface ToldStream {
-  readonly path: string;
-  readonly acked: number;
-  readonly tail: number;
-}
-
-/** The events between a subscription and its workers, as the workers saw them, in order. */
-export type SubscriptionEvent =
-  /** A worker learned of a wake, by a call or by its claim. */
-  | {
-      readonly kind: "told";
-      readonly generation: number;
-      readonly wakeId: string;
-      readonly streams: readonly ToldStream[];
-    }
-  /** A worker begins to acknowledge. */
-  | { readonly kind: "acknowledges"; readonly generation: number; readonly offsets: Offsets }
-  /** The acknowledgement was accepted. `isLate`: a newer wake had been reported before it began. */
-  | {
-      readonly kind: "counted";
-      readonly generation: number;
-      readonly offsets: Offsets;
-      readonly isLate: boolean;
-    }
-  /** The cursors were read. */
-  | { readonly kind: "shown"; readonly offsets: Offsets };
-
-export interface SubscriptionHistory {
-  readonly id: string;
-  readonly events: SubscriptionEvent[];
-  /** The streams that it covers, each from its beginning. */
-  readonly streams: readonly string[];
-  /** The generations in its wake stream, in order; null if it has none. */
-  announced: readonly number[] | null;
-}
-
 /** The texts of all records of each log, from its beginning. */
 export type FinalLogs = ReadonlyMap<string, readonly string[]>;
 
@@ -126,7 +86,6 @@ export interface History {
   readonly follows: readonly Follow[];
   readonly reads: readonly Read[];
   readonly moves: readonly Move[];
-  readonly subscriptions: readonly SubscriptionHistory[];
   /** Impossible answers that clients got. */
   readonly faults: readonly string[];
 }

@@ -5,17 +5,12 @@ import { readTails } from "./clients/reader.ts";
 import { SessionWriter } from "./clients/session-writer.ts";
 import type { FinalLogs } from "./history.ts";
 import { LiveReader } from "./live-readers/live-reader.ts";
-import { checkCopies } from "./subscribers/copies.ts";
-import { noteAnnouncements, subscribe } from "./subscribers/subscribe.ts";
-import type { Subscription } from "./subscribers/subscription.ts";
+import { checkCopies } from "./oracle/copies.ts";
 import { runFaults } from "./world/faults.ts";
 import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
-import { LIVE_READER_PATIENCE_MS, PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
+import { LIVE_READER_PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
-
-/** The pause between two looks at the cursors, ms. Without it, the looks delay the dispatcher on a busy machine until leases end. */
-const cursorsPollMs = 250;
 
 /**
  * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end. Returns
@@ -24,7 +19,6 @@ const cursorsPollMs = 250;
 export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> {
   const { plan } = scene;
   await createLogs(scene);
-  const subscriptions = await Promise.all(plan.subscriptions.map((one) => subscribe(scene, one)));
   const liveReaders = plan.liveReaders.map((one) => new LiveReader(scene, one));
   for (const reader of liveReaders) scene.add(reader.run());
   for (const one of plan.readers) scene.add(readTails(scene, one));
@@ -37,8 +31,7 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   await closeLogs(scene);
   const logs = await readLogs(scene);
   await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_PATIENCE_MS);
-  await Promise.all([checkCopies(scene, logs), ...subscriptions.map((one) => settled(one, logs))]);
-  for (const one of subscriptions) await noteAnnouncements(scene, one);
+  await checkCopies(scene, logs);
   await scene.end();
   return logs;
 }
@@ -60,16 +53,4 @@ async function workByPlan(scene: Scene): Promise<void> {
 export function write(scene: Scene, plan: WriterPlan): Promise<void> {
   const writer = plan.form === "session" ? new SessionWriter(scene, plan) : new HttpWriter(scene, plan);
   return writer.run();
-}
-
-/** Waits until all cursors are at the ends of their streams. */
-async function settled(subscription: Subscription, logs: FinalLogs): Promise<void> {
-  await until(
-    async () => {
-      const offsets = await subscription.show();
-      return subscription.history.streams.every((path) => (offsets[path] ?? 0) === logs.get(path)?.length);
-    },
-    PATIENCE_MS,
-    cursorsPollMs,
-  );
 }

@@ -1,10 +1,9 @@
 import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { shardsIn } from "../../src/client/wording/health.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { Receiver } from "../dispatcher/receiver.ts";
 import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 
@@ -18,15 +17,14 @@ const us = { JURISDICTION: "us", REGIONS: "wnam,enam,enam" };
 
 /** Every name and record of these tests has this text. */
 const secret = "patient";
-const subscription = `/v1/stream/__ds/subscriptions/${secret}s`;
 
 /** The status of an answer, and its `detail`. The Worker has these variables for this request, and with `isNew` no memory. */
 async function send({ url }: LocalCluster, vars: object, route: string, json?: object): Promise<string> {
   const [method = "", path = ""] = route.split(" ");
   const headers = { "Test-Variables": JSON.stringify(vars), "Content-Type": "application/json" };
   const response = await fetch(url + path, { method, headers, body: json ? JSON.stringify(json) : null });
-  const { detail = "", error } = JSON.parse((await response.text()) || "{}");
-  return `${response.status} ${error?.message ?? detail}`.trim();
+  const { detail = "" } = JSON.parse((await response.text()) || "{}");
+  return `${response.status} ${detail}`.trim();
 }
 
 /** Requests of each kind, for logs of all shards. */
@@ -36,7 +34,6 @@ const requests: readonly (readonly [string, object?])[] = [
   ["GET /metrics"],
   ["GET /v1/logs"],
   [`PUT /v1/stream/${secret}`],
-  [`PUT ${subscription}`, { type: "pull-wake", pattern: secret, wake_stream: `wakes/${secret}` }],
   ...[0, 1, 2, 3, 4, 5].map((n) => [`PUT /v1/logs/${secret}-${n}`] as const),
   [`POST /v1/logs/${secret}-0/records`, { records: [{ data: secret }] }],
 ];
@@ -68,15 +65,9 @@ describe("a Worker with a jurisdiction", () => {
     return [...new Set([...objects].flatMap(([id, { jurisdiction }]) => (has(id) ? [jurisdiction] : [])))];
   }
 
-  test("makes all nodes and dispatchers there, also for a split and a new member", async () => {
-    const receiver = await new Receiver().start();
-    onTestFinished(() => receiver.stop());
-    const webhook = { type: "webhook", pattern: secret, webhook: { url: receiver.url } };
-    expect(await send(local, {}, `PUT ${subscription}`, webhook)).toBe("201");
+  test("makes all nodes and runners there, also for a split and a new member", async () => {
     await client().log(secret).create();
     await client().log(secret).append({ data: secret });
-    await expect.poll(() => receiver.received).not.toEqual([]);
-    expect(await send(local, {}, `DELETE ${subscription}`)).toBe("204");
     await client()
       .cluster()
       .changeMembers({ add: [{ region: "eeur" }], remove: [3] }, { shard: "8" });
@@ -87,7 +78,7 @@ describe("a Worker with a jurisdiction", () => {
       );
     await expect.poll(state, { interval: 200 }).toEqual([true, true, true]);
 
-    const made = ["dispatcher main", "node main~4/1", "node main~8/4"];
+    const made = [expect.stringMatching(/^runner main/), "node main~4/1", "node main~8/4"];
     await expect.poll(() => namesIn("eu")).toEqual(expect.arrayContaining(made));
     expect(namesIn("")).toEqual(["node main/0", "node main/1", "node main/2", "node main/3"]);
     expect(locationsOfSecret()).toEqual(["eu"]);

@@ -41,7 +41,6 @@ describe.each([
     ["POST", "/v1/nothing", 404],
     ["PATCH", "/v1/logs/a", 405],
     ["POST", "/healthz", 405],
-    ["PUT", "/v1/stream/__ds/subscriptions/a", 413],
     ["PUT", "/v1/stream/a", 413],
   ])("to %s %s is answered: %i", async (method, path, status) => {
     expect(await sendAll(method, path, isChunked)).toBe(status);

@@ -49,10 +49,6 @@ async function fill(url: string): Promise<void> {
       .consumer("billing")
       .write({ position: 5 + at });
   }
-  await client.log("wakes").create();
-  await client
-    .subscription("mailer")
-    .create({ logs, wakeLog: "wakes", from: Object.fromEntries(logs.map((log) => [log, 7])) });
 }
 
 /** All that clients see. */
@@ -69,7 +65,6 @@ async function seen(url: string) {
     positions: await Promise.all(
       logs.map(async (name) => (await client.log(name).consumer("billing").get()).position),
     ),
-    cursors: (await client.subscription("mailer").get()).logs,
   };
 }
 

@@ -9,7 +9,7 @@ const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember 
 
 const status = (members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus => ({
   ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
-  ...{ lastTransfer: null, storageFull: false, unhealthySubscriptions: [], configuration: null, members },
+  ...{ lastTransfer: null, storageFull: false, configuration: null, members },
   ...status,
 });
 

@@ -19,9 +19,9 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const given = `
 import { z } from "zod";
 import type * as api from "${folder}/index.ts";
-import { isProblem, Timberline, verifyWebhook } from "${folder}/index.ts";
+import { isProblem, Timberline } from "${folder}/index.ts";
 declare const client: Timberline, log: api.Log, producer: api.Producer, consumer: api.Consumer, cluster: api.Cluster;
-declare const subscription: api.Subscription, wake: api.Wake, request: Request, error: unknown;
+declare const request: Request, error: unknown;
 `;
 
 test("each public function of the client has an example", () => {
@@ -48,7 +48,7 @@ test("each public function of the client has an example", () => {
   ).filter(({ name }) => exported.has(name));
   // Only the first signature of an overloaded method has a comment.
   const byName = Map.groupBy([...methods, ...functions], ({ name }) => name);
-  expect([...byName.keys()]).toEqual(expect.arrayContaining(["Log.append", "Wake.done", "verifyWebhook"]));
+  expect([...byName.keys()]).toEqual(expect.arrayContaining(["Log.append", "Handler.pause", "isProblem"]));
   expect(
     [...byName].filter(([, [first]]) => !first?.doc?.includes("@example")).map(([name]) => name),
   ).toEqual([]);

@@ -5,7 +5,7 @@ import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { compatibilityDate } from "../../src/tools/local/manifest.ts";
 
 const nodes = { type: "durable-object", worker: "timberline", exportName: "TimberlineNode" } as const;
-const dispatchers = { ...nodes, exportName: "TimberlineRunner" } as const;
+const runners = { ...nodes, exportName: "TimberlineRunner" } as const;
 const service = { type: "worker", worker: "timberline", exportName: "TimberlineService" } as const;
 const sqlite = { type: "durable-object", storage: "sqlite" } as const;
 
@@ -25,7 +25,7 @@ async function start(): Promise<Miniflare> {
     ...{ host: "127.0.0.1", port: 0, cf: false, enableDevRegistry: false, telemetry: { enabled: false } },
     workers: [
       { config: { ...caller, env: { LOG: service } } },
-      { config: { ...timberline, env: { NODES: nodes, RUNNERS: dispatchers }, exports } },
+      { config: { ...timberline, env: { NODES: nodes, RUNNERS: runners }, exports } },
     ],
   });
 }

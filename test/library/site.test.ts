@@ -34,18 +34,6 @@ test("a route of the site appends without a binding or a login", async () => {
   expect((await log.page()).records).toMatchObject([{ json: { id: 1 } }]);
 });
 
-test("a webhook that the site's own client subscribes gets addresses that work, or is refused", async () => {
-  const subscribe = async (more: object) => {
-    const body = JSON.stringify({ logs: ["quiet"], webhook: "https://worker.example/hook", ...more });
-    return Object(await (await fetch(`${cluster.url}/subscribe`, { method: "POST", body })).json());
-  };
-  expect(String(await subscribe({}))).toContain("apiUrl");
-  const { webhook } = await subscribe({ apiUrl: `${cluster.url}/log` });
-  const { jwksUrl, kid } = webhook.signing;
-  expect(await (await fetch(jwksUrl)).json()).toMatchObject({ keys: [{ kid }] });
-  await new Timberline({ url: cluster.url }).subscription("own").delete();
-});
-
 test("the API below a prefix and the site's own client reach the cache, and a deletion purges it", async () => {
   const log = clientOf("ann").log("ann/cached");
   await log.append({ json: 1 });

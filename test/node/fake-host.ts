@@ -23,9 +23,6 @@ export class FakeHost implements Host {
   readonly trace = null;
   readonly sent: Message[] = [];
   readonly forwarded: Request[] = [];
-  /** What the dispatcher was told. A test decides whether it was heard. */
-  readonly told: { readonly names: readonly string[] | null; readonly heard: (isHeard: boolean) => void }[] =
-    [];
   /** The nodes that were added to the bootstrap record. */
   readonly recordedIds: NodeId[] = [];
   /** What waits for the disk. */
@@ -58,10 +55,6 @@ export class FakeHost implements Host {
 
   updateBootstrapRecord(id: NodeId): void {
     this.recordedIds.push(id);
-  }
-
-  tell(names: readonly string[] | null, heard: (isHeard: boolean) => void): void {
-    this.told.push({ names, heard });
   }
 
   sync(done: () => void): void {

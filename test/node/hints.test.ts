@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
 import { noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
@@ -16,11 +15,7 @@ const limited = { tenant: "log-", limits: { ...noLimits, logs: 2 } };
 function asleepAfter(commands: readonly Command[]) {
   const leader = new Leader([1], null, drowsy);
   const { host } = leader;
-  const hear = (isHeard = true): void => {
-    for (let told = host.told.shift(); told !== undefined; told = host.told.shift()) told.heard(isHeard);
-  };
   for (const command of commands) leader.run({ kind: "command", command });
-  hear();
   leader.fireAlarm(1_000);
   const wake = (command: Command, header: RequestHeader = {}): Answer | undefined => {
     host.forget();
@@ -35,7 +30,6 @@ function asleepAfter(commands: readonly Command[]) {
   return {
     leader,
     host,
-    hear,
     wake,
     incarnationOf: (name: string) => host.storage.view(everything).incarnation(name),
   };
@@ -48,24 +42,6 @@ describe("a leader that loses its memory in each sleep", () => {
     const { wake, incarnationOf } = asleepAfter([...logs, appendTo("log-119"), createCommand("a")]);
     for (let wakes = 0; wakes < 16; wakes += 1) wake(appendTo("a"));
     expect(incarnationOf("log-119")?.state.earliest).toBe(1);
-  });
-
-  it("reports all logs when new code has a handler, and then only that handler's logs", () => {
-    const { host, hear } = asleepAfter([createCommand("a"), createCommand("b")]);
-    Object.assign(host, { handlers: [{ name: "h", pattern: "a" }] });
-    const told = ["b", "b", "a"].map((log) => {
-      host.forget();
-      const node = new Node(host, drowsy);
-      node.request({ kind: "command", command: appendTo(log) }, 1_000, false, () => {});
-      host.flush();
-      const names = host.told.map((one) => one.names);
-      hear();
-      host.pass(60_000);
-      node.alarm();
-      host.flush();
-      return names;
-    });
-    expect(told).toEqual([[null], [], [["a"]]]);
   });
 
   it("sweeps the log that woke it at once", () => {
@@ -96,21 +72,5 @@ describe("a leader that loses its memory in each sleep", () => {
     expect(wake(createCommand("log-3"), limited)).toMatchObject({ reason: "logs-limit" });
     wake({ kind: "delete", name: "log-1" });
     expect(wake(createCommand("log-3"), limited)).toMatchObject({ kind: "outcome" });
-  });
-
-  it("tells the dispatcher only what is new, and stays awake if that has missed something", () => {
-    const subscription = {
-      name: SUBSCRIPTIONS_LOG,
-      key: "s:a",
-      value: new Uint8Array(1),
-      expectedVersion: null,
-    };
-    const logs = ["a", SUBSCRIPTIONS_LOG].map((name) => createCommand(name));
-    const { host, hear, wake } = asleepAfter([...logs, { kind: "metadata", ...subscription }]);
-    wake(appendTo("a"));
-    expect(host.told).toMatchObject([{ names: ["a"] }]);
-    hear(false);
-    host.forget();
-    expect(new Node(host, drowsy).status()?.asleep).toBe(false);
   });
 });

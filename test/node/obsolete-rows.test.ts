@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
@@ -15,7 +15,7 @@ const options = { ...leaderOptions, trailingEntries, trailingBytes, uncommittedB
 class Restarting extends Leader {
   constructor() {
     super([1], null, options);
-    for (const name of ["a", SUBSCRIPTIONS_LOG]) this.send(createCommand(name));
+    for (const name of ["a", BACKUPS_LOG]) this.send(createCommand(name));
     this.send(appendTo("a", { count: 1_000 }));
   }
 
@@ -58,7 +58,7 @@ const replacements: Readonly<Record<string, (round: number) => Command>> = {
     const fence = { kind: "fence", name: "a", token: long(round) } as const;
     return round % 2 === 0 ? fence : createCommand("a", { existing: "set", settings });
   },
-  "a subscription": () => metadata(SUBSCRIPTIONS_LOG, `${SUBSCRIPTION_PREFIX}s`, new Uint8Array(2_000)),
+  "a metadata entry of a system log": () => metadata(BACKUPS_LOG, "key", new Uint8Array(2_000)),
 };
 
 it.each(Object.entries(replacements))(

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
@@ -132,33 +131,4 @@ test("what it does is counted", () => {
   node.alarm();
   expect(host.sent.map(({ type }) => type)).toEqual(["PreVote", "PreVote"]);
   expect(node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
-});
-
-test("a cluster stays awake until the dispatcher has got the notifications, because its leader may be lost before it sends them again", () => {
-  const trio = new Trio(options);
-  trio.elect(1);
-  const subscription = {
-    name: SUBSCRIPTIONS_LOG,
-    key: "s:a",
-    value: Uint8Array.of(1),
-    expectedVersion: null,
-  };
-  for (const one of [
-    createCommand(SUBSCRIPTIONS_LOG),
-    { kind: "metadata", ...subscription } as const,
-    createCommand("a"),
-  ]) {
-    trio.ask(1, { kind: "command", command: one });
-    trio.run();
-  }
-  const sleepsIf = (isHeard: boolean): boolean => {
-    let hasSlept = false;
-    for (let passed = 0; passed <= 3 * options.sleepAfterMs; passed += options.heartbeatMs) {
-      for (const { heard } of trio.host(1).told.splice(0)) heard(isHeard);
-      trio.heartbeat(1);
-      hasSlept ||= trio.node(2).status()?.asleep === true;
-    }
-    return hasSlept;
-  };
-  expect([sleepsIf(false), sleepsIf(true)]).toEqual([false, true]);
 });

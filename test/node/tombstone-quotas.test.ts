@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { PRODUCER_MEMORY_MS, SUBSCRIPTION_PREFIX, SUBSCRIPTIONS_LOG } from "../../src/core/log/limits.ts";
+import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { ITEM_BYTES, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
@@ -16,7 +16,7 @@ class Limited extends Leader {
 
   constructor() {
     super([1]);
-    for (const name of ["a", SUBSCRIPTIONS_LOG]) this.send(createCommand(name));
+    this.send(createCommand("a"));
   }
 
   /** Returns the reason of a failure, or "done". */
@@ -100,19 +100,4 @@ describe("producers whose records are trimmed", () => {
     for (const seq of [1, 2, 3]) node.produce("p", seq);
     expect([usedBytes > ITEM_BYTES, node.usedBytes]).toEqual([true, usedBytes]);
   });
-});
-
-it("the id of a subscription counts, also after its deletion, and can be used again at the limit", () => {
-  const node = new Limited();
-  const put = (id: string, value: Uint8Array | null = new Uint8Array(9)) =>
-    node.send({
-      kind: "metadata",
-      name: SUBSCRIPTIONS_LOG,
-      key: SUBSCRIPTION_PREFIX + id,
-      value,
-      expectedVersion: null,
-    });
-  put("of another tenant");
-  for (let at = 1; at < 20; at += 1) expect([put(`a${at}`), put(`a${at}`, null)]).toEqual(["done", "done"]);
-  expect([put("a20"), put("a1"), node.usedBytes]).toEqual(["bytes-limit", "done", quotaBytes]);
 });

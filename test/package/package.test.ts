@@ -91,16 +91,7 @@ test("a cluster for tests runs without a bundler", async () => {
 
 test("a local rehearsal takes every step", async () => {
   const report = join(project.directory, "report.md");
-  const options = [
-    "--time",
-    "2s",
-    "--writers",
-    "8",
-    "--suite",
-    "Basic Stream|Reserved subscription",
-    "-o",
-    report,
-  ];
+  const options = ["--time", "2s", "--writers", "8", "--suite", "Basic Stream", "-o", report];
   // It finds wrangler and the public suite in the current directory.
   const program = spawn(process.execPath, [
     project.installed("dist/tools/cli/cli.js"),

@@ -54,12 +54,6 @@ describe.each([
     ["PUT", "/v1/stream/a", refused],
     ["GET", "/v1/stream/a", refused],
     ["GET", "/v1/cluster", { status: 200, json: { account_limit } }],
-    [
-      "DELETE",
-      "/v1/stream/__ds/subscriptions/s",
-      { json: { error: { code: "ACCOUNT_LIMIT", account_limit } } },
-    ],
-    ["GET", "/v1/stream/__ds/jwks.json", { json: { error: { code: "ACCOUNT_LIMIT", account_limit } } }],
   ])("is named by %s %s", async (method, path, answer) => {
     expect(await failing(thrown(message)).send(method, path)).toMatchObject(answer);
   });

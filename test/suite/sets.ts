@@ -3,7 +3,7 @@ import { matchesGlob } from "node:path";
 /** What one runs after each change: the pure core, a short simulation, the objects in workerd, and whole clusters over HTTP. */
 const fast = [
   "test/{,suite/}*.test.ts",
-  "test/{core,protocol,routing,node,dispatcher,worker,dashboard}/**",
+  "test/{core,protocol,routing,node,runner,worker,dashboard}/**",
   "test/{client/wording,site}/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/short.test.ts",
@@ -23,7 +23,6 @@ const tooLong = [
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
   "test/worker/streams/verbatim-json.test.ts",
-  "test/dispatcher/{control,crashes,handlers,routes}.test.ts",
 ];
 
 /**

@@ -49,12 +49,10 @@ const losing = (lost: string) =>
 
 const incomplete = { type: "/problems/cluster-incomplete" };
 
-it("erases a cluster that is at work, with the shard that it splits off, its alarms and its dispatcher", async () => {
+it("erases a cluster that is at work, with the shard that it splits off and its alarms", async () => {
   const cluster = await new TestCluster(3).bootstrap();
   const { name } = cluster;
   await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
-  const dispatcher = env.RUNNERS.getByName(name);
-  await runInDurableObject(dispatcher, (_, { storage }) => storage.kv.put("keys", "secret"));
   await cluster.ask(await cluster.leader(), { kind: "split" });
   await vi.waitFor(
     async () => expect(await nodeStatus(env.NODES, address(`${name}~8`, 1))).not.toBeNull(),
@@ -63,7 +61,7 @@ it("erases a cluster that is at work, with the shard that it splits off, its ala
 
   expect(await purge(name)).toMatchObject({ shards: ["0", "8"] });
   const objects = [name, `${name}~8`].flatMap((shard) => [0, 1, 2, 3].map((id) => `${shard}/${id}`));
-  for (const stub of [dispatcher, ...objects.map((one) => env.NODES.getByName(one))]) {
+  for (const stub of objects.map((one) => env.NODES.getByName(one))) {
     const left = await runInDurableObject(stub, async (_, { storage }) => ({
       alarm: await storage.getAlarm(),
       keys: (await storage.list()).size,
@@ -117,10 +115,4 @@ it("erases the nodes that a leader sets up meanwhile", async () => {
     isLate = false;
   });
   expect(await purge("busy", { NODES })).toEqual({ shards: ["0", "c"], nodes: 3, segments: 0 });
-});
-
-it("erases nothing while the dispatcher still has the old name", async () => {
-  await setUp("main", 1);
-  expect(await purge("main", { CLUSTER: "main2" })).toMatchObject(incomplete);
-  expect(await nodeStatus(env.NODES, address("main", 1))).not.toBeNull();
 });

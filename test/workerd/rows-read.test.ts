@@ -44,7 +44,6 @@ class Metered {
         send: nothing,
         forward: nothing,
         ask: nothing,
-        tell: nothing,
         updateBootstrapRecord: nothing,
         wakeAt: nothing,
         trace: null,

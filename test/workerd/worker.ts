@@ -5,8 +5,7 @@ import type { Storage } from "../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
-import "../../src/dispatcher/subscriptions.ts";
-import { TimberlineRunner as Dispatcher } from "../../src/runner/timberline-runner.ts";
+import { TimberlineRunner as Runner } from "../../src/runner/timberline-runner.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
 
@@ -15,7 +14,6 @@ import "../../src/node/sessions/sockets.ts";
 import "../../src/worker/streams/append-to-stream.ts";
 import "../../src/worker/streams/create-stream.ts";
 import "../../src/worker/streams/read-stream.ts";
-import "../../src/worker/subscriptions/routes.ts";
 
 /** An object with nothing but its storage. */
 export class BareObject extends DurableObject {}
@@ -59,7 +57,7 @@ class Hasty extends Node {
 
 export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(Node);
-export const TimberlineRunner = strictObject(Dispatcher);
+export const TimberlineRunner = strictObject(Runner);
 export const FragileNode = strictObject(Fragile);
 export const DrowsyNode = strictObject(Drowsy);
 export const HastyNode = strictObject(Hasty);

@@ -4,7 +4,7 @@ import worker from "../../../src/worker.ts";
 
 export { TimberlineNode, TimberlineRunner } from "../../../src/worker.ts";
 
-/** What the handlers have seen. On one machine, the Worker and the dispatcher share this module. */
+/** What the handlers have seen. On one machine, the Worker and the runners share this module. */
 const seen = { records: 0, startsMs: [] as number[] };
 
 handle("lone", { logs: "lone" }, ({ records }) => {

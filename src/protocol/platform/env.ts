@@ -63,8 +63,6 @@ interface Mount {
   readonly prefix: string;
   /** The rest of the request's path; by default the whole path. */
   readonly path?: string;
-  /** The request comes from the Worker's own code or a service binding, so its address means nothing to others. */
-  readonly isInternal?: boolean;
   /** Replaces signed tokens. Null: the caller is not known. */
   readonly authorize?: (request: Request) => Promise<Permissions | null>;
 }

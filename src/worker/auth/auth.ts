@@ -81,7 +81,7 @@ function grantBySite(permissions: Permissions | null): Grant {
 }
 
 /** If no tokens are configured, only a local cluster serves requests. Throws `misconfigured`. */
-export function assertConfigured(env: Env): void {
+function assertConfigured(env: Env): void {
   if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
   const how =
     "Set one with `wrangler secret put ADMIN_TOKEN` or `wrangler secret put JWT_SECRET`, or set JWKS_URL.";

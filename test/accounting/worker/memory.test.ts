@@ -11,7 +11,6 @@ import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { FakeNodes } from "../../worker/api/fake-nodes.ts";
-import { unreachable } from "../../worker/api/harness.ts";
 import {
   admin,
   anonymous,
@@ -49,8 +48,7 @@ class SlowNodes extends FakeNodes {
 }
 
 const nodes = new SlowNodes();
-/** There is no dispatcher here, so the routes of subscriptions run only up to their call to it. */
-const env = { ...vars, RUNNERS: unreachable } as Env;
+const env = vars as Env;
 let now = 0;
 const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep: () => setImmediate() });
 const app = createWholeApp(api);

@@ -20,6 +20,6 @@ test("an administrator looks up a tenant, sees what it holds, and limits it", as
   await dialog.getByRole("button", { name: "Set limits" }).click();
   await page.getByText("1 of 10").waitFor();
   const { limits } = await client.cluster().tenant("acme/");
-  expect(limits).toEqual({ logs: 10, bytes: 1_572_864, subscriptions: null, appendsPerSecond: null });
+  expect(limits).toEqual({ logs: 10, bytes: 1_572_864, appendsPerSecond: null });
   await page.close();
 });

@@ -25,7 +25,7 @@ export class Keeper {
   constructor(scene: Scene) {
     this.#scene = scene;
     this.#random = scene.randomOf("keeper");
-    // Not in the pattern of the subscriptions.
+    // Not in the pattern of the handler.
     this.#name = `keeper${scene.plan.seed}`;
   }
 

@@ -33,22 +33,4 @@ export const mutants: readonly Mutant[] = [
     original: "if (sleepState !== null || commitIndex === 0) return;",
     fault: "return;",
   },
-  {
-    name: "done also acknowledges what came meanwhile",
-    file: "src/protocol/subscriptions/worker-transitions.ts",
-    original: "const before = isAll ? allAcked(subscription.links) : subscription.links;",
-    fault: "const before = isAll ? allAcked(asReported(subscription.links, scan.ends)) : subscription.links;",
-  },
-  {
-    name: "a handler's ids depend on its batch",
-    file: "src/dispatcher/handlers/wake.ts",
-    original: "idOf(record.seq, record.timestamp)",
-    fault: "idOf(record.seq, page.from)",
-  },
-  {
-    name: "a handler's failed batch counts as done",
-    file: "src/dispatcher/handlers/wake.ts",
-    original: "if (message === null) return",
-    fault: "if (attempts > 0) return",
-  },
 ];

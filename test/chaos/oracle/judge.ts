@@ -3,17 +3,15 @@ import { judgeAppends } from "./judge-appends.ts";
 import { judgeFollows } from "./judge-follows.ts";
 import { judgeMoves } from "./judge-moves.ts";
 import { judgeOrder } from "./judge-order.ts";
-import { judgeSubscriptions } from "./judge-subscriptions.ts";
 
 /** Judges all that clients saw. Returns the findings. */
 export function judge(history: History): readonly string[] {
-  const { logs, closed, appends, follows, reads, moves, subscriptions, faults } = history;
+  const { logs, closed, appends, follows, reads, moves, faults } = history;
   return [
     ...faults,
     ...judgeAppends(appends, logs),
     ...judgeOrder(appends, reads, logs),
     ...judgeFollows(follows, logs, new Set(closed)),
     ...judgeMoves(moves),
-    ...judgeSubscriptions(subscriptions, logs),
   ];
 }

@@ -2,8 +2,8 @@ import { isProblem } from "../../../src/client/errors.ts";
 import { client, handle } from "../../../src/index.ts";
 import { copyOf } from "./copy-of.ts";
 
-/** Crashes the present instance of the dispatcher. */
-export const dispatcher = { crash(): void {} };
+/** Crashes the runner that was called last. */
+export const runner = { crash(): void {} };
 
 /** The chances that the handler fails after a record, in each way. */
 const chances = { throws: 0.015, hangs: 0.005, crashes: 0.005 };
@@ -32,6 +32,6 @@ handle<string>("copier", options, async ({ log, records }) => {
       });
     if (Math.random() < chances.throws) throw new Error("a failure was asked for");
     if (Math.random() < chances.hangs) await scheduler.wait(timeoutMs);
-    if (Math.random() < chances.crashes) dispatcher.crash();
+    if (Math.random() < chances.crashes) runner.crash();
   }
 });

@@ -4,9 +4,9 @@ import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
-import worker, { TimberlineRunner as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
-import { dispatcher } from "./copier.ts";
+import { runner } from "./copier.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
 import { type Network, WORKER } from "./network.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
@@ -28,25 +28,24 @@ export class TimberlineNode extends Node {
   }
 }
 
-/** The production dispatcher, which can be crashed as a node can. It is where the Worker is. */
-export class TimberlineRunner extends Dispatcher {
+/** The production runner, which can be crashed as a node can. Its calls go the way of the Worker's. */
+export class TimberlineRunner extends Runner {
   constructor(ctx: DurableObjectState, env: Env) {
-    fireByThisClock(ctx.storage);
     super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
-    dispatcher.crash = () => ctx.abort("a crash was asked for");
   }
 
   override fetch(request: Request): Promise<Response> {
-    if (new URL(request.url).pathname === paths.abort) this.ctx.abort("a crash was asked for");
+    runner.crash = () => this.ctx.abort("a crash was asked for");
+    if (new URL(request.url).pathname === paths.abort) runner.crash();
     return super.fetch(request);
   }
 }
 
-/** The object that a query names: a node of a shard of `main`, or the dispatcher. */
+/** The object that a query names: a node of a shard of `main`, or its runner. */
 function objectAt(query: URLSearchParams, { NODES, RUNNERS }: Env): DurableObjectStub {
   const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
-  const place = Number(query.get("place"));
-  return place === WORKER ? RUNNERS.getByName("main") : NODES.getByName(`${shard}/${place}`);
+  const node = `${shard}/${query.get("place")}`;
+  return query.has("runner") ? RUNNERS.getByName(`${node}/copier`) : NODES.getByName(node);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
@@ -62,7 +61,8 @@ function placed(request: Request, env: Env & { readonly DISTANT?: string }): Req
  * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
  * `place=N` for node N, and `shard`. They also reach a node that is not initialized yet, or is cut off.
  *
- * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database. Place 0 is the object that delivers.
+ * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database.
+ *   With `runner`, it crashes the node's runner instead.
  * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.
  */
 export default {

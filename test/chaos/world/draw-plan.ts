@@ -9,7 +9,6 @@ import type {
   LogPlan,
   Plan,
   ReaderPlan,
-  SubscriptionPlan,
   WriterForm,
   WriterPlan,
 } from "./plan.ts";
@@ -32,7 +31,7 @@ const faultKinds: readonly FaultKind[] = [
   "crash follower",
   "crash two",
   "crash all",
-  "crash dispatcher",
+  "crash runner",
   "move leadership",
   "cut all lines",
   "sleep",
@@ -69,7 +68,6 @@ export function drawPlan(seed: number, batches: number): Plan {
     liveReaders: drawLiveReaders(random, logs, batches),
     readers: draws(random.between(1, 2), (at) => drawReader(random, logs, at)),
     consumers: draws(random.below(3), (at) => drawConsumer(random, logs, at)),
-    subscriptions: draws(random.below(3), (at) => drawSubscription(random, `seed${seed}-sub${at}`)),
     faults: drawFaults(random, batches),
     isRough: random.chance(0.8),
   };
@@ -105,9 +103,6 @@ export function withShards(plan: Plan, count: number): Plan {
   }));
   return { ...plan, faults };
 }
-
-/** The streams that a plan's subscriptions cover, without wake streams. */
-export const patternOf = ({ seed }: Plan): string => `seed${seed}/*`;
 
 function draws<T>(count: number, draw: (at: number) => T): readonly T[] {
   return Array.from({ length: count }, (_, at) => draw(at));
@@ -172,17 +167,6 @@ function drawConsumer(random: Random, logs: readonly LogPlan[], at: number): Con
     leaseMs: random.between(100, 1_000),
     workers: random.between(2, 3),
     diligence: random.pick([0.5, 0.9]),
-  };
-}
-
-function drawSubscription(random: Random, id: string): SubscriptionPlan {
-  return {
-    id,
-    type: random.pick(["webhook", "pull-wake"]),
-    isExplicit: random.chance(0.5),
-    leaseMs: random.between(1_000, 2_000),
-    workers: random.between(1, 2),
-    diligence: random.pick([0.5, 0.8]),
   };
 }
 

@@ -42,8 +42,6 @@ const startMs = 1_000;
 const thinkMsMax = 100;
 /** The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load would come. */
 const keeperThinkMsMax = 300;
-/** The lease of a wake includes a look at all shards. They share one thread, so on a busy machine a short lease would always be over. */
-const leaseFactor = 4;
 
 /**
  * The plan for a cluster whose shards split. It has two to four splits, each beside a fault of its own.
@@ -79,7 +77,6 @@ export function withSplits(plan: Plan, batches: number, { shards, archives }: Ch
     ...plan,
     logs: [...plan.logs, ...loaded],
     writers: plan.writers.map((writer) => ({ ...writer, thinkMsMax })),
-    subscriptions: plan.subscriptions.map((one) => ({ ...one, leaseMs: leaseFactor * one.leaseMs })),
     keeperThinkMsMax,
     faults: [...drawn, ...added].toSorted((a, b) => a.at - b.at),
   };

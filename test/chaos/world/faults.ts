@@ -14,8 +14,8 @@ import { shardName, shardQuery, shardWith } from "./shards.ts";
 import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 
-/** How often the dispatcher is aborted in a row, each time in the middle of something else. */
-const dispatchersLost = 5;
+/** How often the runners of a shard are aborted in a row, each time in the middle of something else. */
+const runnersLost = 5;
 /** How long the network is disturbed, ms: some election timeouts. */
 const disturbedMs = 2_000;
 /** How far the clock may jump, ms, before it jumps back. */
@@ -71,9 +71,10 @@ async function cause(
       return crash(scene, shard, others);
     case "crash all":
       return crash(scene, shard, nodes);
-    case "crash dispatcher":
-      for (let instance = 0; instance < dispatchersLost; instance += 1)
-        await ask(scene, "POST", `/chaos/abort?place=${WORKER}`);
+    case "crash runner":
+      for (let instance = 0; instance < runnersLost; instance += 1)
+        for (const node of nodes)
+          await ask(scene, "POST", `/chaos/abort?runner&shard=${shard}&place=${node}`);
       return;
     case "move leadership":
       await ask(scene, "POST", `/v1/cluster/leader${shardQuery(shard)}`, { node });

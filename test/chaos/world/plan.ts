@@ -72,25 +72,12 @@ export interface ConsumerPlan {
   readonly diligence: number;
 }
 
-export interface SubscriptionPlan {
-  readonly id: string;
-  readonly type: "webhook" | "pull-wake";
-  /** Whether it names its streams. If not, it has a pattern. */
-  readonly isExplicit: boolean;
-  /** The streams that it names; by default all logs. */
-  readonly logs?: readonly LogPlan[];
-  readonly leaseMs: number;
-  readonly workers: number;
-  /** Probability that a worker processes a wake at once. */
-  readonly diligence: number;
-}
-
 export type FaultKind =
   | "crash leader"
   | "crash follower"
   | "crash two"
   | "crash all"
-  | "crash dispatcher"
+  | "crash runner"
   | "move leadership"
   | "cut all lines"
   | "sleep"
@@ -163,7 +150,6 @@ export interface Plan {
   readonly liveReaders: readonly LiveReaderPlan[];
   readonly readers: readonly ReaderPlan[];
   readonly consumers: readonly ConsumerPlan[];
-  readonly subscriptions: readonly SubscriptionPlan[];
   readonly faults: readonly FaultPlan[];
   /** Whether connections break and are slow. If not, only faults and the clients end them. */
   readonly isRough: boolean;

@@ -11,17 +11,13 @@ import {
   isStored,
   type Move,
   type Read,
-  type SubscriptionHistory,
 } from "../history.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import { Line } from "./line.ts";
 import type { Plan } from "./plan.ts";
 import { until } from "./until.ts";
 
-/**
- * How long writers may take, and subscriptions once the faults are over, ms. If a dispatcher was lost in the middle of a
- * write, an alarm continues its work within a minute.
- */
+/** How long writers may take, and the handler once the faults are over, ms. */
 export const PATIENCE_MS = 90_000;
 
 /** How long all writers and faults together may take, ms. On a busy machine, to start the process again takes half a minute. */
@@ -44,7 +40,6 @@ export class Scene {
   readonly struckMs: number[] = [];
   /** Impossible answers that clients got, and rules of the platform that were broken. */
   readonly faults: string[] = [];
-  readonly subscriptions: SubscriptionHistory[] = [];
   /** Batches that were answered or abandoned. */
   settled = 0;
   /** Whether writers pause. */
@@ -63,9 +58,8 @@ export class Scene {
   constructor(plan: Plan, cluster: ChaosCluster) {
     this.plan = plan;
     this.cluster = cluster;
-    const { writers, liveReaders, subscriptions, faults } = plan;
-    for (const one of [...writers, ...liveReaders, ...subscriptions, ...faults])
-      this.say(() => JSON.stringify(one));
+    const { writers, liveReaders, faults } = plan;
+    for (const one of [...writers, ...liveReaders, ...faults]) this.say(() => JSON.stringify(one));
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
       if (message.startsWith(refusalNotice)) this.faults.push(message);
@@ -110,9 +104,9 @@ export class Scene {
 
   /** All that the clients saw, once the logs have ended. */
   historyWith(logs: FinalLogs): History {
-    const { appends, follows, reads, moves, subscriptions, faults } = this;
+    const { appends, follows, reads, moves, faults } = this;
     const closed = this.plan.logs.filter(({ closes }) => closes).map(({ name }) => name);
-    return { logs, closed, appends, follows, reads, moves, subscriptions, faults };
+    return { logs, closed, appends, follows, reads, moves, faults };
   }
 
   say(describe: () => string): void {

@@ -11,7 +11,7 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
   const voters = members.filter(({ suffrage }) => suffrage === "voter").map(({ id }) => id);
   return {
     ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
-    ...{ lastTransfer: null, storageFull: false, unhealthySubscriptions: [], members },
+    ...{ lastTransfer: null, storageFull: false, members },
     configuration: {
       ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [] },
       faultTolerance: Math.floor((voters.length - 1) / 2),
@@ -20,7 +20,6 @@ function status(members: readonly ClusterMember[], status: Partial<ClusterStatus
   };
 }
 
-const mailer = { id: "mailer", state: "failing", durationMs: 2_100_000 } as const;
 const lost = { state: "unreachable" } as const;
 const empty = { state: "absent" } as const;
 const three = [member(1), member(2), member(3)];
@@ -66,27 +65,6 @@ describe("the health of a cluster", () => {
       status([member(1, { storageBytes: 81, storageLimitBytes: 100 }), member(2), member(3)]),
     ],
     ["warning", "no node may fail", status([member(1)])],
-    [
-      "warning",
-      "mailer has stopped after failing for 35 min: only new records wake it. Also look at billing.",
-      status(three, {
-        unhealthySubscriptions: [
-          { ...mailer, state: "stopped" },
-          { ...mailer, id: "billing" },
-        ],
-      }),
-    ],
-    [
-      "warning",
-      "mailer has been waiting for a worker for 35 min",
-      status(three, { unhealthySubscriptions: [{ ...mailer, state: "waiting" }] }),
-    ],
-    [
-      "warning",
-      "REGION`. The subscription mailer has been failing for 35 min",
-      status([member(1)], { unhealthySubscriptions: [mailer] }),
-    ],
-    ["well", "The subscriptions could not be checked", status(three, { unhealthySubscriptions: null })],
     [
       "down",
       "Only 1 of 3 nodes answers, and it takes 2",

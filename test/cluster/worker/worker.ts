@@ -1,10 +1,14 @@
 /** A Worker whose objects say where they start, and whose variable `JURISDICTION` a request can replace. */
 
+import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
-import worker, { TimberlineRunner as Dispatcher, TimberlineNode as Node } from "../../../src/worker.ts";
+import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
+
+// A record in this log starts a runner.
+handle("idle", { logs: "patient" }, async () => {});
 
 function report(kind: string, { id }: DurableObjectState): void {
   const { name, jurisdiction = "" } = id;
@@ -30,10 +34,10 @@ export class TimberlineNode extends Node {
   }
 }
 
-export class TimberlineRunner extends Dispatcher {
+export class TimberlineRunner extends Runner {
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, misled(ctx, env));
-    report("dispatcher", ctx);
+    report("runner", ctx);
   }
 }
 

@@ -23,14 +23,6 @@ const app = new Hono();
 app.get("/", (c) => c.text(`Hello ${getCookie(c, "user") ?? "stranger"}`));
 app.post("/orders", async (c) => c.json(await client.log("ann/sold").append({ json: await c.req.json() })));
 app.get("/orders", async (c) => c.json(await client.log("ann/cached").page({ consistency: "cached" })));
-app.post("/subscribe", async (c) =>
-  c.json(
-    await client
-      .subscription("own")
-      .create(await c.req.json())
-      .catch(String),
-  ),
-);
 app.route("/log", timberline({ regions: ["weur", "enam", "apac"], authorize }));
 app.route("/sites/:site/log", timberline({ authorize }));
 // For the program that starts the cluster, and waits until it is ready.

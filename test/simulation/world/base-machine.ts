@@ -156,11 +156,6 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** The bootstrap record misses all changes of members. See `recordedId` in `splits/isolate.ts`. */
   updateBootstrapRecord(): void {}
 
-  /** There are no subscriptions here. */
-  tell(names: readonly string[] | null): void {
-    throw new Error(`there is no subscription to ${names}`);
-  }
-
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance,
     // where it could write.

@@ -321,62 +321,6 @@ describe("a backup", () => {
     await client.log("begun-again").delete();
   });
 
-  test("has subscriptions, which come back as far as they were if that is asked for", async () => {
-    const [first, second, side] = ["jobs/1", "jobs/2", "side"].map((name) => client.log(name));
-    await client.log("wakes").create({ contentType: "application/json" });
-    await Promise.all([first?.create(), second?.create(), side?.create()]);
-    await first?.append(["one", "two", "three"].map((data) => ({ data })));
-    await side?.append({ data: "not for it" });
-    const settings = { pattern: "jobs/*", logs: ["side", "jobs/4"], wakeLog: "wakes", lease: "1m" } as const;
-    const worker = client.subscription("worker");
-    await worker.create({ ...settings, from: { "jobs/1": 2 } });
-    await worker.unlink("side");
-    // It has no log yet, so the next wake drops its link. The pattern still matches it.
-    await worker.unlink("jobs/4");
-    await worker.link(["extra"]);
-    await client.subscription("taken").create({ ...settings, logs: ["first"] });
-    // Its wake does not know the records that come now.
-    await worker.claim("me");
-    await second?.append({ data: "later" });
-    await client.log("jobs/4").create();
-    await client.log("jobs/4").append({ data: "later" });
-    expect((await worker.get()).logs.map(({ name }) => name)).not.toContain("jobs/4");
-    await run("backup", path("woken"));
-
-    // What comes from a file wakes no subscription.
-    await run("restore", path("woken"), "--log", "jobs/1", "--as", "jobs/3");
-    const claimed = await client.subscription("taken").claim("me");
-    expect(claimed?.logs.map(({ name }) => name)).toEqual(["jobs/2", "jobs/4"]);
-
-    const { at, client: there } = await another();
-    expect(await run("restore", path("woken"), ...at)).toContain("only with --subscriptions");
-    expect(await there.subscriptions()).toEqual([]);
-    // The cluster is in use already.
-    await there.log("extra").create();
-    await there.subscription("taken").create({ ...settings, logs: ["second"] });
-    for (let time = 0; time < 2; time += 1) await run("restore", path("woken"), ...at, "--subscriptions");
-    expect((await there.subscription("taken").get()).logs).toContainEqual(
-      expect.objectContaining({ name: "second" }),
-    );
-    const restored = there.subscription("worker");
-    // A program that sends the same settings at each start changes nothing.
-    await restored.create(settings);
-    const wake = await restored.claim("me");
-    expect(wake?.logs).toEqual([
-      expect.objectContaining({ name: "jobs/1", from: 2, until: 3 }),
-      expect.objectContaining({ name: "jobs/2", from: 0, until: 1 }),
-      expect.objectContaining({ name: "jobs/4", from: 0, until: 1 }),
-    ]);
-    expect((await restored.get()).logs.map(({ name }) => name)).toEqual([
-      "extra",
-      "jobs/1",
-      "jobs/2",
-      "jobs/4",
-    ]);
-    const wrong = await program.run("restore", path("woken"), "--subscriptions", "--log", "first");
-    expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("--subscriptions") });
-  });
-
   test("of four shards is restored into a cluster with two", async () => {
     const [from, into] = await Promise.all([
       another({ CLUSTER: "four", SHARDS: "4" }),
@@ -390,18 +334,16 @@ describe("a backup", () => {
     await four.log(source).fork(fork);
     await four.log("wakes").create({ contentType: "application/json" });
     await four.cluster().limit("acme:", { logs: 7 });
-    await four.subscription("worker").create({ logs: [fork], wakeLog: "wakes", from: { [fork]: 1 } });
     const files = [path("four"), path("four-later")] as const;
     await run("backup", files[0], ...from.at);
     const { index } = await four.log(fork).append({ data: "three" });
     await four.log(source).delete();
     const later = await run("backup", files[1], "--since", files[0], ...from.at, "--json");
     expect(JSON.parse(later)).toMatchObject({ cluster: "four", shards: 4 });
-    await run("restore", ...files, ...into.at, "--subscriptions");
+    await run("restore", ...files, ...into.at);
     expect(await exported(fork, into.url)).toBe(await exported(fork, from.url));
     await expect(two.log(source).describe()).rejects.toThrow("log-gone");
     expect((await two.cluster().tenant("acme:")).limits).toMatchObject({ logs: 7 });
-    expect((await two.subscription("worker").get()).logs).toMatchObject([{ name: fork, from: 1 }]);
     const until = [...files, "--until", `index:${index - 1}`];
     expect(await program.run("restore", ...until, "--verify")).toMatchObject({ code: 2 });
     await run("restore", ...until, "--log", fork, "--as", "of-four");

@@ -122,26 +122,6 @@ test("consumers are made, shown and deleted", async () => {
   expect(consumers).toMatch(/^\{"name":"billing",.*"left":1\}\n\{"name":"mailing",.*"left":0\}\n$/);
 });
 
-test("subscriptions are made, shown and deleted", async () => {
-  const wakes = ["--pattern", "mail/*", "--wake-log", "wakes", "--lease", "1m"];
-  expect(await jsonOf("subscriptions", "create", "mailer", ...wakes)).toMatchObject({ leaseTtlMs: 60_000 });
-  expect((await program.run("subscriptions", "ls")).stdout).toMatch(/^mailer .* active$/m);
-  expect((await program.run("subscriptions", "get", "mailer")).stdout).toMatch(
-    /wakes +workers that follow wakes/,
-  );
-  expect(await program.run("subscriptions", "rm", "mialer", "--yes")).toMatchObject({ code: 1, stdout: "" });
-  expect((await program.run("subscriptions", "rm", "mailer", "--yes")).code).toBe(0);
-  const gone = await program.run("subscriptions", "get", "mailer");
-  expect(gone).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("mailer") });
-  expect((await program.run("subscriptions", "create", "x", "--pattern", "*")).code).toBe(2);
-  const begins = ["--log", "old/1", "--from-beginning", "--wake-log", "wakes"];
-  await program.pipe("first\n", "append", "old/1");
-  expect(await jsonOf("subscriptions", "create", "late", ...begins)).toMatchObject({
-    logs: [{ name: "old/1", from: 0 }],
-  });
-  await program.run("subscriptions", "rm", "late", "--yes");
-});
-
 test("a consumer whose next record is trimmed gets a warning", async () => {
   const log = client().log("short");
   await log.append([{ data: "a" }, { data: "b" }]);
@@ -225,18 +205,6 @@ describe("with a lost majority", () => {
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("Node 3 is down") });
     expect(requests.at(-1)).toBe("GET /v1/cluster");
   });
-});
-
-test("status and doctor give the same verdict on a webhook that fails", async () => {
-  await program.run("logs", "create", "woken");
-  const webhook = `${cluster.url}/no-webhook`;
-  await program.run("subscriptions", "create", "broken", "--log", "woken", "--webhook", webhook);
-  await program.pipe("1\n", "append", "woken");
-  const verdict = "It serves. The subscription broken has been failing for ";
-  await expect.poll(async () => (await program.run("status")).stdout).toContain(verdict);
-  expect((await program.run("doctor")).stdout).toContain(`look   health   ${verdict}`);
-  await program.run("subscriptions", "rm", "broken", "--yes");
-  expect((await program.run("doctor")).stdout).toMatch(/^ok +health +All is well/m);
 });
 
 describe("tokens", () => {

@@ -68,15 +68,14 @@ test("a Worker's handler writes each invoice once: through a crash, a restore an
   expect(await copy.client.handlers({ log: "orders/eu" })).toMatchObject([{ deadLetters: 1 }]);
 });
 
-test("a tenant can't see or change a handler, and nobody can use it as a consumer or a subscription", async () => {
+test("a tenant can't see or change a handler, and nobody can use it as a consumer", async () => {
   const tenant = new Timberline({ url: shop.url });
   const refused = (asked: Promise<unknown>, kind: string) =>
     expect(asked).rejects.toMatchObject({ problem: { kind } });
   await refused(tenant.handlers({ log: "orders/eu" }), "forbidden");
   await refused(tenant.handler("invoicing").pause(), "forbidden");
   await refused(tenant.log("orders/eu").consumer("#invoicing").move(0), "invalid-request");
-  await refused(shop.client.subscription("invoicing").get(), "subscription-not-found");
-  await refused(shop.client.handler("other").pause(), "subscription-not-found");
+  await refused(shop.client.handler("other").pause(), "handler-not-found");
   await refused(shop.client.handler("invoicing").replay({ from: 1 }), "invalid-request");
 });
 

@@ -55,18 +55,6 @@ test("the limits in a token hold over HTTP, in Durable Streams and in a session"
   socket.close();
 });
 
-test("a wake stream does not grow beyond the limit in the token that made its subscription", async () => {
-  const tenant = clientOf(await tokenOf("w/", { bytes: 3_124 }));
-  const headers = { Authorization: "Bearer admin", "Content-Type": "application/json" };
-  await fetch(`${cluster.url}/v1/stream/w/wakes`, { method: "PUT", headers });
-  await tenant.subscription("s").create({ logs: ["w/1"], wakeLog: "w/wakes" });
-  await tenant.log("w/1").append({ data: "x" });
-  await expect.poll(() => admin.cluster().metrics()).toMatch(/failing_since.*subscription="w\/s"/);
-  expect((await tenant.log("w/wakes").describe()).tail).toBe(0);
-  const another = tenant.subscription("t").create({ logs: ["w/1"], wakeLog: "w/wakes" });
-  await expect(another).rejects.toMatchObject(problem("quota-exceeded"));
-});
-
 test("a token with a mistyped limit is refused", async () => {
   await expect(clientOf(await tokenOf("t/", { byte: 1 })).logsPage()).rejects.toThrow("The claim `limits`");
 });
@@ -82,45 +70,25 @@ test("a client that appends faster than its limit waits, and loses nothing", asy
 test("an administrator limits a tenant, sees what it uses, and gets the limits back from a backup", async () => {
   // Keys of consumers begin like this prefix.
   await run("tenants", "limit", "c:", "--max-logs", "1", "--max-bytes", "5");
-  expect(await run("tenants", "limit", "c:", "--max-subscriptions", "2", "--max-bytes", "none")).toBe(
-    "The limits of c: are now: 1 log, 2 subscriptions.",
-  );
+  expect(await run("tenants", "limit", "c:", "--max-bytes", "none")).toBe("The limits of c: are now: 1 log.");
   const tenant = clientOf(await tokenOf("c:"));
   await tenant.log("c:1").create();
   await expect(tenant.log("c:2").create()).rejects.toMatchObject(problem("quota-exceeded"));
-  const settings = { logs: ["c:1"], webhook: "https://hooks.example/" };
-  const made = await Promise.allSettled(
-    ["w", "x", "y", "z"].map((id) => tenant.subscription(id).create(settings)),
-  );
-  expect(made.filter(({ status }) => status === "fulfilled")).toHaveLength(2);
-  expect(await tenant.cluster().tenant("c:")).toMatchObject({ logs: 1, bytes: 3_072, activity: null });
-  expect(await run("tenants", "ls")).toMatch(/^c: +1 of 1 .* 2 of 2/m);
+  expect(await tenant.cluster().tenant("c:")).toMatchObject({ logs: 1, bytes: 1_024, activity: null });
+  expect(await run("tenants", "ls")).toMatch(/^c: +1 of 1 /m);
   await tenant.log("c:1").describe();
   const metrics = await fetch(`${cluster.url}/metrics?tenants=c:`, {
     headers: { Authorization: "Bearer admin" },
   });
   const text = await metrics.text();
-  expect(text).toContain('timberline_tenant_usage{cluster="main",tenant="c:",resource="subscriptions"} 2');
+  expect(text).toContain('timberline_tenant_usage{cluster="main",tenant="c:",resource="logs"} 1');
   expect(text).toMatch(/tenant_work_seconds_total\{.*tenant="c:"\} 0\.\d/);
   const file = join(cluster.directory, "tenants.backup");
-  await admin.cluster().limit("c:", { logs: 1, subscriptions: 1 });
   await run("backup", file);
   await using again = await startTimberline({ nodes: 1 });
-  await run("restore", file, "--url", again.url, "--subscriptions");
+  await run("restore", file, "--url", again.url);
   const restored = await new Timberline({ url: again.url }).cluster().tenant("c:");
-  expect(restored).toMatchObject({ limits: { logs: 1, subscriptions: 1 }, subscriptions: 2 });
-});
-
-test("only the cluster's admin makes a subscription for a tenant, and only within its prefix", async () => {
-  const settings = { logs: ["n/1"], webhook: "https://hooks.example/", tenant: { prefix: "n/" } };
-  for (const token of [await tokenOf("n/"), await tokenOf("", { subscriptions: 0 })])
-    await expect(clientOf(token).subscription("n/s").create(settings)).rejects.toMatchObject(
-      problem("forbidden"),
-    );
-  await expect(admin.subscription("s").create(settings)).rejects.toThrow("s does not begin with it");
-  await expect(admin.subscription("n/s").create({ ...settings, logs: ["m"] })).rejects.toThrow(
-    "m does not begin",
-  );
+  expect(restored).toMatchObject({ limits: { logs: 1 }, logs: 1 });
 });
 
 test("a tenant can't change its limits, and sees no other tenant", async () => {

@@ -8,18 +8,11 @@ import type { ConsumerState } from "../../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
-import type { SubscriptionReport, WakeReport } from "../../../src/client/subscription.ts";
 import type { Refusal } from "../../../src/core/log/outcome.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { problemBody } from "../../../src/protocol/http/problem.ts";
 import type { Region as ServedRegion } from "../../../src/protocol/platform/regions.ts";
 import type { appendOutput } from "../../../src/protocol/records/schemas.ts";
-import type {
-  claimOutput,
-  notificationOutput,
-  subscriptionOutput,
-  subscriptionsOutput,
-} from "../../../src/protocol/subscriptions/output.ts";
 import { refusalProblem } from "../../../src/routing/refusal.ts";
 import type { configurationOutput } from "../../../src/worker/api/cluster/configuration-output.ts";
 import type { leaderOutput } from "../../../src/worker/api/cluster/leadership.ts";
@@ -54,12 +47,6 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Leadership>().toEqualTypeOf<Told<typeof leaderOutput>>();
   expectTypeOf<Purged>().toEqualTypeOf<Told<typeof purgeOutput>>();
   expectTypeOf<SplitPlanned>().toEqualTypeOf<Told<typeof splitOutput>>();
-  expectTypeOf<Told<typeof subscriptionOutput>>().toExtend<SubscriptionReport>();
-  expectTypeOf<Told<typeof subscriptionsOutput>["subscriptions"][number]>().toExtend<
-    Omit<SubscriptionReport, "streams">
-  >();
-  expectTypeOf<Told<typeof claimOutput>>().toExtend<WakeReport>();
-  expectTypeOf<Told<typeof notificationOutput>>().toExtend<Omit<WakeReport, "token">>();
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
 });
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
-import { withDispatchers } from "../../dispatcher/dispatchers.ts";
+import { Harness } from "./harness.ts";
 
 /** What a text may be full of: characters that expressions and loops look for, and pieces of what the API takes. */
 const runs = [
@@ -57,7 +57,7 @@ test("an expression that looks at each pair of characters is noticed", async () 
 // biome-ignore lint/suspicious/noExplicitAny: a part of the document, of any shape
 type Schema = any;
 
-const { harness } = withDispatchers({ ADMIN_TOKEN: "secret", JWT_SECRET: "another secret" });
+const harness = new Harness({ ADMIN_TOKEN: "secret", JWT_SECRET: "another secret" });
 const admin = { Authorization: "Bearer secret" };
 
 async function send(method: string, path: string, init: RequestInit = {}): Promise<number> {
@@ -65,16 +65,6 @@ async function send(method: string, path: string, init: RequestInit = {}): Promi
   const response = await harness.request(method.toUpperCase(), path, { ...init, headers });
   await response.body?.cancel();
   return response.status;
-}
-
-/** Makes the subscription at this path anew, and claims a wake of it. Returns the header with the wake's token. */
-async function claim(path: string): Promise<typeof admin> {
-  await send("DELETE", path);
-  await harness.sendJson("PUT", path, { type: "pull-wake", streams: ["work"], wake_stream: "wakes" }, admin);
-  await harness.sendJson("PUT", "/v1/stream/work", [], admin);
-  await harness.sendJson("POST", "/v1/stream/work", [1], admin);
-  const { json } = await harness.sendJson("POST", `${path}/claim`, { worker: "w" }, admin);
-  return { Authorization: `Bearer ${json.token}` };
 }
 
 const document: Schema = (await harness.send("GET", "/openapi.json")).json;
@@ -146,8 +136,6 @@ async function headersOf(method: string, path: string, init: RequestInit): Promi
 async function* actsOf(operation: Schema, run: string): AsyncGenerator<readonly [string, number, Act]> {
   const { method, path, parameters = [], requestBody } = operation;
   const own = pathOf(path);
-  const [, subscription] = /^(.+)\/(?:ack|callback|release)$/.exec(own) ?? [];
-  const token = subscription === undefined ? admin : await claim(subscription);
   for (const { name, in: part } of parameters) {
     if (part === "path")
       yield [name, lengths.url, (length) => send(method, pathOf(path, { [name]: full(run, length) }))];
@@ -162,8 +150,8 @@ async function* actsOf(operation: Schema, run: string): AsyncGenerator<readonly 
   const [type = "", { schema = {} } = {}] = content[0] ?? [];
   const init =
     content.length === 0
-      ? { headers: token }
-      : { body: JSON.stringify(fitting(schema)), headers: { ...token, "Content-Type": type } };
+      ? { headers: admin }
+      : { body: JSON.stringify(fitting(schema)), headers: { ...admin, "Content-Type": type } };
   for (const name of await headersOf(method, path, init)) {
     const value = (length: number): string => full(run, length).replaceAll(/[\r\n]/g, "\t");
     yield [
@@ -173,7 +161,7 @@ async function* actsOf(operation: Schema, run: string): AsyncGenerator<readonly 
     ];
   }
   for (const [type, { schema }] of content) {
-    const headers = { ...token, "Content-Type": type === "*/*" ? "text/plain" : type };
+    const headers = { ...admin, "Content-Type": type === "*/*" ? "text/plain" : type };
     // With the wrong token, a request would be refused before its body is read.
     expect(await send(method, own, { headers, body: "!" }), `${method} ${path}`).not.toBeOneOf([401, 403]);
     yield [type, lengths.body, (length) => send(method, own, { headers, body: full(run, length) })];

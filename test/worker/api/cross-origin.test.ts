@@ -1,5 +1,4 @@
 import { describe, expect, test, vi } from "vitest";
-import { withDispatchers } from "../../dispatcher/dispatchers.ts";
 import { type Answered, Harness, problem, type Vars } from "./harness.ts";
 
 const ours = "https://app.example";
@@ -8,7 +7,7 @@ const secured: Vars = { ADMIN_TOKEN: "t", CORS_ORIGINS: `${ours},http://localhos
 const bearer = { Authorization: "Bearer t" };
 
 /** The API of a cluster that has all that routes need. */
-const served = (vars: Vars = secured): Harness => withDispatchers(vars).harness;
+const served = (vars: Vars = secured): Harness => new Harness(vars);
 
 /** A path that a route takes: `a` for each parameter, but for a node. */
 const pathOf = (route: string): string =>

@@ -14,12 +14,6 @@ import { FakeNodes } from "./fake-nodes.ts";
 /** What a test sets of the environment. */
 export type Vars = Partial<Omit<Env, "NODES">>;
 
-/** The binding of objects that can't be reached. */
-export const unreachable = {
-  idFromName: (name: string) => name,
-  get: () => ({ fetch: () => Promise.reject(new Error("no object")) }),
-} as unknown as DurableObjectNamespace;
-
 /** A request, and where it entered the platform. */
 type Init = Omit<RequestInit, "cf"> & { readonly cf?: unknown };
 
@@ -104,7 +98,7 @@ export class Harness {
     const { cf, ...rest } = init;
     const request = new Request(`${this.#root}${path}`, { method, ...rest });
     if (cf !== undefined) Object.defineProperty(request, "cf", { value: cf });
-    const env = { RUNNERS: unreachable, ...this.#vars };
+    const env = { ...this.#vars };
     const response = await this.#app.request(request, undefined, env, this.execution);
     const isOwn = response.status !== 101 && path.startsWith(this.#prefix);
     if (isOwn && !response.headers.has("Cache-Control"))

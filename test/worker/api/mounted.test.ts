@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
 import { mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
-import { withDispatchers } from "../../dispatcher/dispatchers.ts";
 import { Harness, type Vars } from "./harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -70,17 +69,6 @@ describe("below a prefix", () => {
     expect((await fork("/v1/stream/s")).status).toBe(400);
     expect((await fork(`${root}/v1/stream/s`)).status).toBe(201);
   });
-
-  test("webhooks are called with addresses that have it", async () => {
-    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
-    const site = harness.within("/log");
-    const hook = { type: "webhook", pattern: "a/*", webhook: { url: "https://worker.example/hooks" } };
-    const made = await site.sendJson("PUT", "/log/v1/stream/__ds/subscriptions/s", hook);
-    expect(made.status).toBe(201);
-    expect(dispatchers.operations).toMatchObject([
-      { streamRoot: "http://timberline.localhost/log/v1/stream" },
-    ]);
-  });
 });
 
 test("without variables, the cluster is where wrangler.toml says", async () => {
@@ -130,7 +118,7 @@ describe("with a login of the site", () => {
     expect(inQuery.status).toBe(403);
   });
 
-  test("a session, a live reader and a subscription are for that caller too", async () => {
+  test("a session and a live reader are for that caller too", async () => {
     const api = site({ root: admin, ann: own });
     await api.send("PUT", "/log/v1/logs/u%2Fann%2Fa", { headers: as("root") });
     const open = (path: string, headers: Record<string, string>) =>
@@ -141,10 +129,6 @@ describe("with a login of the site", () => {
     const reader = { prefix: "u/ann/a", expiresAt: 5_000 };
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: reader } }]);
     expect((await open("/log/v1/sessions", {})).status).toBe(401);
-    const subscription = "/log/v1/stream/__ds/subscriptions/s";
-    // It would be the subscription u/ann/s.
-    expect((await api.send("GET", subscription, { headers: as("ann") })).status).toBe(404);
-    expect((await api.send("GET", subscription, {})).status).toBe(401);
   });
 
   test("pages of other origins are refused, because the browser would add its cookie", async () => {
@@ -217,19 +201,4 @@ test("a Worker may have another copy of Hono than the package", async () => {
   const app = new other.Hono().route("/a/:site", mounted(inner, {}));
   const answer = await app.request("/a/b/v1/logs");
   expect(await answer.json()).toEqual({ prefix: "/a/b", path: "/v1/logs" });
-});
-
-test.each([
-  ["", "https://site.example/log/", 201],
-  ["", "https://site.example/log?a", 400],
-  ["", "site.example", 400],
-  ["", "ftp://site.example", 400],
-  ["a/", "https://site.example/log", 403],
-])("a subscription of the prefix %j with the api_url %s gets %i", async (prefix, api_url, status) => {
-  const { harness, dispatchers } = withDispatchers({});
-  const site = harness.within("/", { authorize: () => ({ actions: ["read", "admin"], prefix }) });
-  const hook = { type: "webhook", pattern: "a/*", webhook: { url: "https://worker.example/hooks" }, api_url };
-  expect((await site.sendJson("PUT", "/v1/stream/__ds/subscriptions/s", hook)).status).toBe(status);
-  const made = status === 201 ? [{ streamRoot: "https://site.example/log/v1/stream" }] : [];
-  expect(dispatchers.operations).toMatchObject(made);
 });

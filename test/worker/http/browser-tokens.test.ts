@@ -154,10 +154,8 @@ describe("a token in the query", () => {
   test("is refused by every other operation, though the header is right", async () => {
     const { json } = await api.send("GET", "/openapi.json");
     const paths = Object.entries<Record<string, unknown>>(json.paths);
-    // It is open to all, and its protocol ignores unknown parameters.
-    const keys = "/stream/__ds/jwks.json";
     const operations = paths
-      .filter(([path]) => !path.endsWith(keys) && path.startsWith("/"))
+      .filter(([path]) => path.startsWith("/"))
       .flatMap(([path, item]) => Object.keys(item).map((method) => [method.toUpperCase(), path] as const))
       .filter(([method]) => method !== "OPTIONS" && method !== "PARAMETERS");
     expect(operations.length).toBeGreaterThan(40);
@@ -182,7 +180,6 @@ describe("a token in the query", () => {
       ["GET", "/v1/sessions?", events],
       ["GET", "/v1/logs?", events],
       ["GET", "/v1/logs?", upgrade],
-      ["GET", "/v1/stream/__ds/subscriptions/s?live=sse&", events],
     ] as const)
       expect([path, (await refused(`${path}${token}`, headers, method)).status]).toEqual([path, 400]);
   });

@@ -1,11 +1,8 @@
 import { expect } from "vitest";
-import { problemTable } from "../../../src/protocol/http/problem-table.ts";
-import { problemCode } from "../../../src/protocol/subscriptions/refusal.ts";
 import { headerDocs } from "../../../src/worker/streams/header-docs.ts";
 import { type Answered, Harness } from "../api/harness.ts";
 
 interface ResponseDocs {
-  readonly description: string;
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 
@@ -15,25 +12,20 @@ interface OperationDocs {
 
 type Paths = Readonly<Record<string, Readonly<Record<string, OperationDocs>>>>;
 
-/** The routes of subscriptions refuse with these unless they document others. */
-const problemCodes = new Set(Object.keys(problemTable).map(problemCode));
-
 let paths: Promise<Paths> | undefined;
 
 /** Headers that any answer may have. */
 const common = ["Retry-After"];
 
-/** Checks that the answer to each documented operation is as documented: the status, the headers, the refusal. */
+/** Checks that the answer to each documented operation is as documented: the status and the headers. */
 export async function expectDocumented(method: string, url: string, answer: Answered): Promise<void> {
   const operation = await operationOf(method, url);
   if (operation === undefined) return;
-  const { status, headers, json } = answer;
+  const { status, headers } = answer;
   const response = operation.responses[status] ?? operation.responses.default;
   if (status < 400) expect(Object.keys(operation.responses)).toContain(String(status));
   const told = Object.keys(headerDocs).filter((name) => headers.has(name) && !common.includes(name));
   expect(Object.keys(response?.headers ?? {})).toEqual(expect.arrayContaining(told));
-  if (json?.error?.code === undefined || problemCodes.has(json.error.code)) return;
-  expect(response?.description).toContain(`\`${json.error.code}\``);
 }
 
 /** The operation of the path that a request matches, the most literal first (OpenAPI §4.8.8.2). */

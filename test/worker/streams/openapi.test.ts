@@ -44,38 +44,7 @@ describe.each(bases)("the document, of %s", (base) => {
     expect(Object.keys(document.components.schemas.StreamControl.properties)).toContain("streamNextOffset");
   });
 
-  test.each([
-    ["put", "", "SubscriptionInput"],
-    ["post", "/streams", "SubscriptionStreamsInput"],
-    ["post", "/claim", "ClaimInput"],
-    ["post", "/callback", "AckInput"],
-    ["post", "/ack", "AckInput"],
-    ["post", "/release", "WakeInput"],
-  ])("describes the body of %s of a subscription%s", (method, path, name) => {
-    const { requestBody } = document.paths[`${base}/__ds/subscriptions/{id}${path}`][method];
-    expect(requestBody.required).toBe(true);
-    const $ref = `#/components/schemas/${name}`;
-    const schema =
-      method === "put" ? { anyOf: [{ $ref }, { $ref: "#/components/schemas/HandlerInput" }] } : { $ref };
-    expect(requestBody.content).toEqual({ "application/json": { schema } });
-    expect(document.components.schemas[name].type).toBe("object");
+  test("says that a preflight needs no token", () => {
+    expect(document.paths[`${base}/{path}`].options.security).toEqual([]);
   });
-
-  test("says which token each route needs", () => {
-    const securityOf = (path: string, method: string) => document.paths[`${base}${path}`][method].security;
-    for (const name of ["callback", "ack", "release"])
-      expect(securityOf(`/__ds/subscriptions/{id}/${name}`, "post")).toEqual([{ wake: [] }]);
-    for (const [path, method] of [
-      ["/__ds/jwks.json", "get"],
-      ["/{path}", "options"],
-    ] as const)
-      expect(securityOf(path, method)).toEqual([]);
-    expect(securityOf("/__ds/subscriptions/{id}/claim", "post")).toEqual([{ bearer: ["append"] }]);
-  });
-});
-
-test("the document describes the call to a webhook", () => {
-  const { content } = document.webhooks.wake.post.requestBody;
-  expect(content["application/json"].schema).toEqual({ $ref: "#/components/schemas/WakeNotification" });
-  expect(document.components.schemas.WakeEvent.required).toContain("generation");
 });

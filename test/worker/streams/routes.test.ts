@@ -1,6 +1,6 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test } from "vitest";
-import { problem } from "../api/harness.ts";
+import { Harness, problem } from "../api/harness.ts";
 import { plain, Streams } from "./streams.ts";
 
 const longest = `a/${"b".repeat(253)}`;
@@ -25,6 +25,16 @@ describe("the path of a stream", () => {
 
   test.each(["__ds", "__ds/a", "__ds%2Fa"])("can't be reserved for control: %s", async (path) => {
     expect(await new Streams().put(path)).toMatchObject({ status: 404 });
+  });
+});
+
+test.each([
+  ["PUT", "subscriptions/mailer"],
+  ["GET", "jwks.json"],
+])("%s __ds/%s points to handlers", async (method, path) => {
+  expect(await new Harness().send(method, `/v1/stream/__ds/${path}`)).toMatchObject({
+    status: 404,
+    json: { type: "/problems/route-not-found", detail: expect.stringContaining("declare a handler") },
   });
 });
 

@@ -6,7 +6,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
-import { type RequestContext } from "../../../routing/context.ts";
+import type { RequestContext } from "../../../routing/context.ts";
 import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";

@@ -4,7 +4,6 @@ import { toIndex } from "../../../../src/core/raft/types.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
-import { withDispatchers } from "../../../dispatcher/dispatchers.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
 import { Harness, problem } from "../harness.ts";
 
@@ -80,7 +79,6 @@ describe("the variable CLUSTER", () => {
     const purge = (name: string) => api.sendJson("POST", "/v1/cluster/purge", { name });
     expect(await purge("main")).toMatchObject(problem(409, "cluster-in-use"));
     expect(await purge("main~8")).toMatchObject(problem(400, "invalid-body"));
-    expect(await purge("old")).toMatchObject(problem(503, "cluster-incomplete"));
     expect(api.nodes.touched.size).toBe(0);
   });
 
@@ -235,23 +233,6 @@ describe("a shard whose nodes have all lost their storage", () => {
 describe("the status of a cluster", () => {
   const member = (id: number, region: string) => ({ id, region, suffrage: "voter", match_index: 1, lag: 0 });
 
-  test("names the subscriptions that have stopped, fail, or wait for long, each once", async () => {
-    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
-    await harness.send("PUT", "/v1/logs/a");
-    dispatchers.delays = JSON.stringify({
-      waiting: { count: 2, longest: { late: 1, fresh: Date.now() } },
-      failing: { count: 3, longest: { broken: 2, mailer: 3, billing: 4 } },
-      stopped: { count: 2, longest: { mailer: 3, billing: 4 } },
-    });
-    const { json } = await harness.send("GET", "/v1/cluster");
-    expect(json.unhealthy_subscriptions).toMatchObject([
-      { id: "mailer", state: "stopped" },
-      { id: "billing", state: "stopped" },
-      { id: "broken", state: "failing" },
-      { id: "late", state: "waiting" },
-    ]);
-  });
-
   test("is that of its members, as they and their leader say", async () => {
     await api.send("PUT", "/v1/logs/a");
     api.nodes.leaders.set("main", 2);
@@ -268,7 +249,6 @@ describe("the status of a cluster", () => {
       ...{ name: "main", leader: 2, term: 1, commit_index: 1, asleep: false },
       ...{
         storage_full: false,
-        unhealthy_subscriptions: null,
         follows_writers: true,
         last_transfer: { to: 2, cause: "request", at: api.nodes.clock },
       },

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { withDispatchers } from "../../../dispatcher/dispatchers.ts";
+import { exposition, gauge } from "../../../../src/worker/api/service/member-metrics.ts";
 import { Harness, problem } from "../harness.ts";
 
 let api: Harness;
@@ -55,33 +55,6 @@ describe("metrics", () => {
     ]);
   });
 
-  test("say which subscriptions wait or fail, and nothing of them if their object can't be reached", async () => {
-    const { harness, dispatchers } = withDispatchers({ LOCAL: "on" });
-    await harness.send("PUT", "/v1/logs/a");
-    const since = "timberline_subscription_failing_since_timestamp_seconds";
-    dispatchers.delays = JSON.stringify({
-      waiting: { count: 0, longest: {} },
-      failing: { count: 1, longest: { 'the "new" \\ one': 1_700_000_000_500 } },
-      stopped: { count: 2, longest: {} },
-    });
-    const { text } = await harness.send("GET", "/metrics");
-    expect(text).toContain('timberline_subscriptions_waiting{cluster="main"} 0\n');
-    expect(text).toContain('timberline_subscriptions_failing{cluster="main"} 1\n');
-    expect(text).toContain('timberline_subscriptions_stopped{cluster="main"} 2\n');
-    expect(text).toContain(`${since}{cluster="main",subscription="the \\"new\\" \\\\ one"} 1700000000.5\n`);
-    dispatchers.isDown = true;
-    const without = await harness.send("GET", "/metrics");
-    expect(without.text).toContain('timberline_node_up{cluster="main",node="1",region="wnam"} 1');
-    expect(without.text).not.toContain("subscription");
-  });
-
-  test("place the object of the subscriptions where the cluster begins, not where they are read", async () => {
-    const { harness, dispatchers } = withDispatchers({ LOCAL: "on", REGIONS: "weur,eeur,enam" });
-    await harness.send("PUT", "/v1/logs/a");
-    await harness.send("GET", "/metrics");
-    expect(dispatchers.touched).toEqual(new Map([["main", "weur"]]));
-  });
-
   test("name the cluster, once it is bootstrapped", async () => {
     api = api.deployed({ CLUSTER: "one" });
     expect(await api.send("GET", "/metrics")).toMatchObject(problem(404, "cluster-not-found"));
@@ -90,4 +63,10 @@ describe("metrics", () => {
     expect(text).toContain('timberline_node_up{cluster="one",node="1",region="wnam"} 1');
     expect(await api.send("GET", "/metrics?x=1")).toMatchObject(problem(400, "invalid-request"));
   });
+});
+
+test("quotes and backslashes in a label are escaped", () => {
+  const metrics = [gauge<number>("logs", "Its logs.", (count) => count)];
+  const text = exposition("", metrics, [1], () => ({ tenant: 'the "new" \\ one' }));
+  expect(text).toContain('logs{tenant="the \\"new\\" \\\\ one"} 1\n');
 });

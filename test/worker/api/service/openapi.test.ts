@@ -82,14 +82,8 @@ describe("the OpenAPI document", () => {
       "delete /logs/{log}/consumers/{consumer}",
       "get /sessions",
     ];
-    const subscription = "/stream/__ds/subscriptions/{id}";
     const streams = [
       ...["get", "head", "put", "post", "delete", "options"].map((method) => `${method} /stream/{path}`),
-      ...["put", "get", "delete"].map((method) => `${method} ${subscription}`),
-      ...["streams", "claim", "callback", "ack", "release"].map((name) => `post ${subscription}/${name}`),
-      "get /stream/__ds/subscriptions",
-      `delete ${subscription}/streams/{path}`,
-      ...["get", "delete"].map((method) => `${method} /stream/__ds/jwks.json`),
     ];
     const others = [
       "get /metrics",

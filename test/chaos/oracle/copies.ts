@@ -10,7 +10,7 @@ const pollMs = 250;
 /** Waits for the handler of `worker/copier.ts`. Its copies must have each record once, in order. The production Worker has no handler. */
 export async function checkCopies(scene: Scene, logs: FinalLogs): Promise<void> {
   const { url } = scene.cluster;
-  const list = new URL("/v1/stream/__ds/subscriptions?type=handler", url);
+  const list = new URL("/v1/handlers", url);
   const lag = async () => (await untilServed<{ handlers: { lag: number }[] }>(list)).handlers[0]?.lag;
   if ((await lag()) === undefined) return;
   if (!(await until(async () => (await lag()) === 0, PATIENCE_MS, pollMs)))

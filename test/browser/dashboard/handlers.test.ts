@@ -9,27 +9,6 @@ import { expectInSight, expectSound, openView } from "./seen-page.ts";
 const cluster = useCluster({ entryPoint: fileURLToPath(new URL("../worker/handlers.ts", import.meta.url)) });
 const browser = useChromium();
 
-test("a webhook that fails is in the verdict, beside its log, and in the view of the subscriptions", async () => {
-  const client = new Timberline({ url: cluster.url });
-  await client.subscription("mailer").create({ pattern: "mail/*", webhook: `${cluster.url}/no-webhook` });
-  await client.subscription("billing").create({ logs: ["orders"], wakeLog: "wake/pool" });
-  expect(await client.subscriptions({ log: "orders" })).toMatchObject([{ id: "billing" }]);
-  await client.log("mail/1").append({ json: 1 });
-  const opened = await openView(browser, cluster.url, "logs/mail/1");
-  const { page } = opened;
-  await page.getByRole("status").getByText("The subscription mailer has been failing for").waitFor();
-  await page.getByRole("banner").getByText("Needs attention").waitFor();
-  await expect
-    .poll(() => page.getByRole("article").allTextContents())
-    .toEqual([expect.stringMatching(/mailerfailingLag1.*The webhook answered 404/)]);
-  await page.getByRole("link", { name: "Subscriptions" }).click();
-  await page.getByRole("row", { name: /mailer.*no-webhook failing for/ }).waitFor();
-  expect(await page.getByRole("row", { name: "billing" }).textContent()).toContain("active");
-  await expectSound(opened);
-  await expectInSight(page);
-  await page.close();
-});
-
 test("a handler beside its log is paused, resumed and replayed, and its dead letters are read", async () => {
   const client = new Timberline({ url: cluster.url });
   const invoices = async () => (await client.log("invoices").describe()).tail;
@@ -75,7 +54,7 @@ test("a log that is left open asks nothing that wakes the cluster, until somebod
   await page.getByText("once a minute").waitFor();
   let asked = 0;
   let statuses = 0;
-  page.on("request", (request) => (asked += Number(request.url().includes("/subscriptions"))));
+  page.on("request", (request) => (asked += Number(request.url().includes("/v1/handlers"))));
   page.on("requestfinished", (request) => (statuses += Number(/\/cluster(\?|$)/.test(request.url()))));
   // A jump of the clock ends a request in flight, which then comes again. So the page may need some rounds to become quiet.
   const askedAfterWrite = async (log: string, stepMs: number): Promise<number> => {
