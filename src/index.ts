@@ -4,7 +4,9 @@
  */
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
-export { type HandlerBatch, type HandlerOptions, type HandlerRecord, handle } from "./worker/handle.ts";
+export type { HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
+export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
+export { handle, handleBatch } from "./runner/handle.ts";
 export { client } from "./worker/own-client.ts";
 export type { FollowedLog } from "./worker/service.ts";
 export { type TimberlineOptions, timberline } from "./worker/timberline.ts";

@@ -12,6 +12,8 @@ export interface LogRecord<Json = unknown> {
   readonly headers: Readonly<Record<string, string>>;
   /** The value; `undefined` if the record is a text or bytes. */
   readonly json: Json;
+  /** The value as it was written, if the record is JSON. It keeps numbers that are too large for `json`. */
+  readonly jsonText?: string;
   /** The text, if the record is one. */
   readonly data?: string;
   /** The bytes, if the record is neither a JSON value nor a text. */

@@ -10,6 +10,8 @@ export class AlarmScheduler {
   readonly #clock: Clock;
   readonly #tasks: readonly BackgroundTask[];
   #wasAsleep: boolean;
+  /** The end of the log in the last sleep. */
+  #sleptAt: number;
   /** Null: no timer stands in for the alarm. */
   #cancelTimer: (() => void) | null = null;
 
@@ -17,14 +19,21 @@ export class AlarmScheduler {
     this.#deps = deps;
     this.#clock = clock;
     this.#tasks = tasks;
+    this.#sleptAt = deps.raft.state.lastIndex;
     this.#wasAsleep = deps.raft.state.sleepState !== null;
   }
 
-  /** Called after each cycle, and whenever the alarm may have been lost. */
-  arm(): void {
+  /** Called after each cycle, and whenever the alarm may have been lost. `isAlarm`: it has just fired. */
+  arm(isAlarm = false): void {
     const { host, raft, options, now } = this.#deps;
     for (const { alarmAt = null } of this.#tasks) if (alarmAt !== null) host.wakeAt(alarmAt);
-    if (this.#defer()) return;
+    if (this.#defer()) {
+      // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has run.
+      // No request may ever follow, so a timer is not enough.
+      if (host.handlers.declarations.length > 0 && (isAlarm || raft.state.lastIndex > this.#sleptAt))
+        host.wakeAt(host.now() + options.electionTimeoutMs);
+      return;
+    }
     const { role } = raft.state;
     // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the past.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
@@ -42,6 +51,7 @@ export class AlarmScheduler {
     const { host, raft, options } = this.#deps;
     const isAsleep = raft.state.sleepState !== null;
     if (isAsleep) {
+      this.#sleptAt = raft.state.lastIndex;
       this.#cancelTimer?.();
       this.#cancelTimer = null;
     } else if (this.#wasAsleep) this.#cancelTimer = host.after(options.heartbeatMs, this.#endDeferral);

@@ -1,10 +1,11 @@
-import type { LogEntry } from "../core/log/types.ts";
+import type { Declaration, Invocation, InvocationResult } from "../core/handlers/invocation.ts";
+import type { Outcome } from "../core/log/outcome.ts";
+import type { AppendCommand, LogEntry } from "../core/log/types.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import type { Declaration } from "../protocol/handlers/declarations.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import type { NodeCounters } from "./measures.ts";
@@ -23,8 +24,7 @@ export interface Host {
   readonly ballast: Ballast | null;
   /** Null: there is no archive. */
   readonly archive: ObjectStore | null;
-  /** The handlers that the Worker declares, if any. */
-  readonly handlers?: readonly Declaration[];
+  readonly handlers: HandlerHost;
   /** The wall clock, ms since the epoch. May jump. */
   now(): number;
   /** Uniform in [0, 1). */
@@ -45,6 +45,21 @@ export interface Host {
   readonly trace: RaftTrace | null;
   /** Calls `run` after `ms`, unless cancelled. For time limits of requests. Lost with the object. */
   after(ms: number, run: () => void): () => void;
+}
+
+/** How long `HandlerHost.append` may take, ms. */
+export const DELIVERY_MS = 10_000;
+
+/** What a leader needs to run handlers. Each call returns at once, and calls back once, in bounded time. */
+export interface HandlerHost {
+  /** The handlers that the Worker declares. */
+  readonly declarations: readonly Declaration[];
+  /** A new text that nobody can guess. */
+  secret(): string;
+  /** Calls this node's runner of a handler. */
+  invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void;
+  /** Appends to a log in any shard. A text says why there is no outcome: the append may still happen. */
+  append(command: AppendCommand, done: (answer: Outcome | string) => void): void;
 }
 
 /** What a node's drive loop gives to its background tasks and to its requests. */

@@ -44,7 +44,7 @@ export class Member {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
 
-  #runCycle(): void {
+  #runCycle(isAlarm = false): void {
     const { raft, storage, storageLimit, waiting, counters, readers, tasks, alarm, now } = this.deps;
     const inputs = this.#inputs;
     this.#inputs = [];
@@ -76,7 +76,7 @@ export class Member {
     counters.watchLeader(raft.state);
     readers.review();
     for (const task of tasks) task.afterCycle?.();
-    alarm.arm();
+    alarm.arm(isAlarm);
   }
 
   /** Feeds consensus with the inputs, and lets it make its messages. */
@@ -205,6 +205,6 @@ export class Member {
       for (const task of tasks) task.tick?.(false);
       splitter.review(true);
     });
-    this.#runCycle();
+    this.#runCycle(true);
   }
 }

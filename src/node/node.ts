@@ -11,6 +11,7 @@ import type { Message } from "../core/raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import type { HandlerStatus } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   BootstrapAnswer,
@@ -229,6 +230,11 @@ export class Node {
     this.#bootstrapping?.alarm();
     this.#member?.alarm();
     this.#damaged?.alarm();
+  }
+
+  /** How far the handlers are; null unless this node leads. */
+  get handlers(): readonly HandlerStatus[] | null {
+    return this.#member?.deps.handlers.status() ?? null;
   }
 
   /** What the node has counted; null while it takes no part in a shard. */

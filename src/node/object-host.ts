@@ -1,7 +1,6 @@
 import type { Message } from "../core/raft/messages.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import { declarations } from "../protocol/handlers/declarations.ts";
 import type { Alarm } from "../protocol/platform/alarm.ts";
 import {
   archivePrefix,
@@ -16,14 +15,14 @@ import type { Answer, NodeAddress, Request } from "../protocol/transport/request
 import { Clock, Deadlines } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { Bucket } from "./archive/bucket.ts";
-import type { Host } from "./host.ts";
+import type { HandlerHost, Host } from "./host.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
 import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
 
 /** What the host needs from its object. */
-export interface ObjectDeps extends Pick<Host, "storage" | "trace"> {
+export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers"> {
   readonly ballast: Ballast;
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
@@ -48,7 +47,7 @@ export class ObjectHost implements Host {
   readonly ballast: Ballast;
   readonly archive: Bucket | null;
   readonly trace: RaftTrace | null;
-  readonly handlers = declarations;
+  readonly handlers: HandlerHost;
   readonly #deps: ObjectDeps;
   readonly #deadlines: Deadlines;
   readonly #links = new Map<NodeId, NodeLink>();
@@ -59,6 +58,7 @@ export class ObjectHost implements Host {
     this.storage = deps.storage;
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);
+    this.handlers = deps.handlers;
     this.trace = deps.trace;
     this.#deps = deps;
   }

@@ -17,6 +17,7 @@ import { decodeMessages, encodeMessages } from "../protocol/transport/message-co
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import { ObjectCalls } from "./handlers/object-calls.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
@@ -88,6 +89,13 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes,
+      handlers: new ObjectCalls({
+        id: ctx.id,
+        env,
+        address: () => this.#node?.identity ?? null,
+        until: (work) => this.#counters.until(work),
+        guard: (run) => this.#guard(run),
+      }),
       bucket: env.ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       messageTimeoutMs: options.electionTimeoutMs,
@@ -243,7 +251,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     }));
     const ofObject = { ...this.#counters.measures, startedAt: this.#startedAt, storageBytes, ...archived };
     const load = { ...status.load, readers: status.load.readers + (this.#sockets?.watches ?? 0) };
-    return { ...status, load, measures: { ...counted, tenants, ...ofObject } };
+    const handlers = this.#run(() => this.#node.handlers);
+    return { ...status, ...(handlers && { handlers }), load, measures: { ...counted, tenants, ...ofObject } };
   }
 
   async #messages(body: Uint8Array): Promise<Uint8Array> {

@@ -10,6 +10,7 @@ import { Clock } from "../protocol/transport/time.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { FailureDetector } from "./failure-detector.ts";
+import { Handlers } from "./handlers/handlers.ts";
 import type { Host, NodeDeps } from "./host.ts";
 import { NodeCounters } from "./measures.ts";
 import { RecentEntries, RecentLogs } from "./reading/recent.ts";
@@ -23,6 +24,7 @@ import { Splitter } from "./splits/splitter.ts";
 import type { Boot } from "./storage/contract.ts";
 import { WriteBehind } from "./storage/write-behind.ts";
 import { rankIn } from "./tasks/placement.ts";
+import type { BackgroundTask } from "./tasks/task.ts";
 import { createTasks } from "./tasks/task-list.ts";
 
 /** The components that the drive loop in `member.ts` and the requests work with. */
@@ -59,20 +61,27 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
   const quotas = new Quotas(node, logs, limiter, hints);
   const splitter = new Splitter({ ...node, propose: proposeStep });
   const background = createTasks(node, hints, splitter, quotas);
+  const { storageLimit, growth } = background;
+  const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
+  const detector = new FailureDetector(node);
+  const handlers = new Handlers({ ...node, logs, replica, storageLimit, proposeTo }, detector, hints);
+  const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {
     ...serving,
     ...background,
+    tasks,
+    handlers,
     log,
     /** The logs as of the leader's last entry, committed or not. */
     logs,
     limiter,
     quotas,
     splitter,
-    alarm: new AlarmScheduler(node, clock, background.tasks),
-    replica: new Replica(node, new BlockCache(host.archive, limiter), limiter),
+    alarm: new AlarmScheduler(node, clock, tasks),
+    replica,
     readers: new Readers(serving),
-    detector: new FailureDetector(node),
+    detector,
     recent: new RecentRequests(),
     /** The appends of the current cycle that are not decided yet. */
     coalescing: [] as CoalescingAppend[],
@@ -88,6 +97,17 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
   function proposeStep(entry: LogEntry): boolean {
     if (entry.kind === "metadata") quotas.proposed(SHARDS_LOG, entry);
     return proposeAny(entry);
+  }
+
+  /** Proposes an entry of a handler. It counts like that of a request, towards quotas and towards a split. */
+  function proposeTo(name: string, entry: LogEntry): boolean {
+    const proposal = raft.propose(encodeLogEntry(entry), formatOf(entry));
+    if (typeof proposal === "string") return false;
+    quotas.proposed(name, entry);
+    if (entry.kind === "append") growth.wrote(1, () => logs.incarnation(name));
+    loop.write();
+    logs.proposed(entry, proposal.index, proposal.term);
+    return true;
   }
 
   function proposeAny(entry: LogEntry): boolean {

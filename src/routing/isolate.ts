@@ -1,15 +1,22 @@
+import type { Outcome } from "../core/log/outcome.ts";
+import type { AppendCommand } from "../core/log/types.ts";
+import type { Env } from "../protocol/platform/env.ts";
 import {
   abortNode,
   askBootstrapRecord,
   askNode,
   linkTo,
+  type NodeLink,
   nodeStatus,
   openSocket,
   prepareNode,
   startNode,
 } from "../protocol/transport/calls.ts";
+import { isFailure } from "../protocol/transport/requests.ts";
 import { reportingSlow } from "../protocol/transport/time.ts";
+import { createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
+import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
 /**
@@ -57,3 +64,38 @@ export const isolate: World = {
       signal?.addEventListener("abort", end);
     }),
 };
+
+/**
+ * Lets the object with this id append to any log of its cluster. Each append must have a producer, because
+ * it may be sent twice. The object stays in its own jurisdiction, whatever the variable says.
+ */
+export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
+  const env = { ...bindings, JURISDICTION: jurisdiction ?? "" };
+  const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
+  const { shards } = createApi(isolate);
+  return (command: AppendCommand): Promise<Outcome> => {
+    const beganAt = isolate.now();
+    const call = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null };
+    return shards.command(call, firstShard(env), command);
+  };
+}
+
+/** Two leaders may append to each other's logs in turn. Each new link would make that chain of calls deeper. */
+function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
+  const links = new Map<string, NodeLink>();
+  return async (address, request, { mayForward, slow, ...options }) => {
+    const name = `${address.shard}/${address.id}`;
+    const link = links.get(name) ?? linkTo(namespace, address);
+    const timed = { ...link, ...(slow && { after: reportingSlow(slow) }) };
+    links.set(name, link);
+    let isSound = false;
+    try {
+      const reply = await askNode(timed, request, { ...options, forwarded: !mayForward });
+      // A refusal by the platform comes as a failure, and breaks the link too.
+      isSound = !isFailure(reply.answer);
+      return reply;
+    } finally {
+      if (!isSound) links.delete(name);
+    }
+  };
+}

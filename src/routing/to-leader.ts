@@ -3,6 +3,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem, Problem } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
+import type { HandlerRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -27,7 +28,8 @@ export type LeaderRequest =
   | CommandsRequest
   | TransferRequest
   | MembersRequest
-  | SplitRequest;
+  | SplitRequest
+  | HandlerRequest;
 
 /** A request that can't be sent again waits at least this many hedge delays for its answer, even if another node leads by now. */
 const patience = 3;
@@ -255,6 +257,7 @@ const whoLeads = () => ({ kind: "leader" }) as const;
 function mayRepeat(request: LeaderRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
+  if (request.kind === "handler") return true;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

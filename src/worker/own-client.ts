@@ -1,8 +1,8 @@
 import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { Timberline } from "../client/timberline.ts";
 import { everything } from "../protocol/auth/grant.ts";
+import { countOutage } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { countOutage } from "./outages.ts";
 import { wholeApp } from "./timberline.ts";
 
 /**

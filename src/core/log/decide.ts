@@ -22,6 +22,8 @@ import {
   batchRefusal,
   type Decision,
   deletion,
+  expiredOf,
+  expiry,
   notBefore,
   propose,
   refuse,
@@ -156,7 +158,7 @@ function absence({ incarnation, view }: Subject): Refusal {
 /** The log's time is over by the leader's clock. A deletion makes that true for all nodes. */
 function expire(subject: Subject): Decision {
   const refusal = absence(subject);
-  return propose(deletion(subject), () => ({ kind: "refused", refusal }));
+  return propose(expiry(subject), () => ({ kind: "refused", refusal }));
 }
 
 function decideCreate(
@@ -179,6 +181,7 @@ function decideCreate(
     ...plainState(beyond, now),
     ...command.settings,
     ...slotToStore(command.name, scope),
+    ...expiredOf(newest, view),
   });
 }
 
@@ -256,7 +259,8 @@ function decideFork(
   const { sourceName, subOffset } = asked;
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
   // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this leader's clock.
-  const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
+  const expired = expiredOf(view.incarnation(command.name), view);
+  const created = { ...plainState(at, now), ...expired, createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
 }
 

@@ -99,3 +99,20 @@ export function deletion(subject: Subject): DeleteEntry {
   const changedAt = { ...state.changedAt, incarnation: subject.now };
   return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };
 }
+
+/** The deletion of a log whose time is over. */
+export function expiry(subject: Subject): DeleteEntry {
+  const entry = deletion(subject);
+  return { ...entry, state: { ...entry.state, ...expiredOf(subject.incarnation, subject.view) } };
+}
+
+/** What the next state of a name says about expired records. `last` is over: deleted, or else expired. */
+export function expiredOf(last: Incarnation | null, view: LogView): Pick<LogState, "expired"> {
+  if (last === null) return {};
+  const { start, expired } = last.state;
+  const { seq: until, timestamp: lastUsedAt } = view.tail(last.id);
+  if (last.deleted || until === start) return expired === undefined ? {} : { expired };
+  return {
+    expired: { log: last.id, from: expired?.until === start ? expired.from : start, until, lastUsedAt },
+  };
+}

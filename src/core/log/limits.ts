@@ -70,5 +70,14 @@ export const ALIASES_LOG = "_aliases";
 /** The log whose metadata entries are the steps of a shard's splits (decision 25). */
 export const SHARDS_LOG = "_shards";
 
+/** The log whose metadata entries are the state of handlers (decision 36). */
+export const HANDLERS_LOG = "_handlers";
+
 /** The logs that clients do not see. No split moves them: each shard can have its own. */
-export const systemLogs: readonly string[] = [BACKUPS_LOG, TENANTS_LOG, ALIASES_LOG, SHARDS_LOG];
+export const systemLogs: readonly string[] = [
+  BACKUPS_LOG,
+  TENANTS_LOG,
+  ALIASES_LOG,
+  SHARDS_LOG,
+  HANDLERS_LOG,
+];

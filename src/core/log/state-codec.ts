@@ -14,7 +14,7 @@ import {
 } from "./packed.ts";
 import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
-import type { ChangeTimes, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import type { ChangeTimes, Expired, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 export const producerCodec = tuple<ProducerTuple>({ id: toText, epoch: toNatural, seq: toNatural });
 
@@ -28,7 +28,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** The fields that few states have. They follow the settings, and are stored only if they are needed. */
-type RareField = "slot" | "fencedAt" | "isAutoCreated";
+type RareField = "slot" | "fencedAt" | "isAutoCreated" | "expired";
 
 /** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
 type StoredState = Omit<LogState, keyof Settings | RareField | "changedAt"> & {
@@ -52,13 +52,25 @@ const layout: Layout<StoredState> = {
 };
 
 const stateCodec = tuple<StoredState>(layout);
+const expiredCodec = tuple<Expired>({
+  log: toRaftIndex,
+  from: toPosition,
+  until: toPosition,
+  lastUsedAt: toNatural,
+});
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
  * The settings of a state that differ from their defaults. Every unknown key counts as a setting, so that an older version passes
  * on what a newer one has set.
  */
-export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState): Partial<Settings> {
+export function settingsOf({
+  slot,
+  fencedAt,
+  isAutoCreated,
+  expired,
+  ...state
+}: LogState): Partial<Settings> {
   const settings = Object.entries(state).filter(([key]) => !(key in layout));
   return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
 }
@@ -67,19 +79,26 @@ export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, fencedAt = null, isAutoCreated = null } = state;
-  const rare = [slot, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
+  const { slot = null, fencedAt = null, isAutoCreated = null, expired = null } = state;
+  const rare = [
+    slot,
+    fencedAt && fencedAtCodec.write(fencedAt),
+    isAutoCreated,
+    expired && expiredCodec.write(expired),
+  ];
   return pack([fields, settingsOf(state), ...rare.slice(0, rare.findLastIndex((one) => one !== null) + 1)]);
 }
 
 /** Decodes what `encodeLogState` gave. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
-  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null] = unpack(bytes);
+  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, expired = null] =
+    unpack(bytes);
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
   const state = Object.assign(stateCodec.read(fields), plainSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
+  if (expired !== null) Object.assign(state, { expired: expiredCodec.read(expired) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, {
     changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },

@@ -1,5 +1,5 @@
 import { keepsForgotten } from "./decide-append.ts";
-import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
+import { alteration, expiry, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, LogView } from "./view.ts";
@@ -7,7 +7,7 @@ import type { BatchPosition, LogView } from "./view.ts";
 /** The entry that ends a log whose time is over, or trims its oldest records; null: nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
   const { incarnation, tail, now } = subject;
-  if (isExpired(incarnation.state, tail, now)) return deletion(subject);
+  if (isExpired(incarnation.state, tail, now)) return expiry(subject);
   const earliest = firstRetained(subject);
   if (earliest <= incarnation.state.earliest) return trimOfProducers(subject);
   // Retention does not count as a use of the log, so its time to live keeps running.

@@ -51,6 +51,18 @@ export interface LogState extends Settings {
   readonly fencedAt?: FencedAt;
   /** An append has created this incarnation, so its name had no earlier one. */
   readonly isAutoCreated?: true;
+  /** Absent unless this incarnation, or an earlier one of its name, has expired with records. */
+  readonly expired?: Expired;
+}
+
+/** The last records of a name that expired. Their rows are gone, but a handler must know what it missed. */
+export interface Expired {
+  /** The incarnation that had the last of them. */
+  readonly log: LogId;
+  readonly from: Seq;
+  readonly until: Seq;
+  /** The time of that incarnation's last entry, ms since the epoch. */
+  readonly lastUsedAt: number;
 }
 
 /** The log at the moment when its fencing token took effect. A repeated fence answers with this. */

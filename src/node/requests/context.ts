@@ -66,6 +66,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   commands: "outcome-unknown",
   members: "outcome-unknown",
   split: "outcome-unknown",
+  handler: "outcome-unknown",
   transfer: "timeout",
   "read-index": "timeout",
 };

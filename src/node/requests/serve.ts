@@ -2,6 +2,7 @@ import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { MembersChange } from "../../core/raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
+import type { HandlerRequest } from "../../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -10,6 +11,7 @@ import type {
   RequestHeader,
   SplitRequest,
 } from "../../protocol/transport/requests.ts";
+import { operate } from "../handlers/operations.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {
   awaitEntry,
@@ -96,6 +98,10 @@ function lead(deps: MemberDeps, request: LeaderRequest, context: ServeContext): 
     case "split":
       serveCoalesced(deps);
       serveSplit(deps, request, pending);
+      break;
+    case "handler":
+      serveCoalesced(deps);
+      serveHandler(deps, request, pending);
       break;
     case "read-index":
       serveReadIndex(deps, request, pending);
@@ -211,4 +217,16 @@ function serveSplit(deps: MemberDeps, { cancel }: SplitRequest, pending: Pending
     typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
   if (lastIndex > before) awaitEntry(deps, lastIndex, currentTerm, answer, pending);
   else confirm(deps, lastIndex, pending, () => pending.answer(answer));
+}
+
+/** An operation may take several entries, and an election may keep only the first ones. */
+function serveHandler(deps: MemberDeps, request: HandlerRequest, pending: PendingRequest): void {
+  const { raft, handlers } = deps;
+  const before = raft.state.lastIndex;
+  const answer = handlers.store && operate(deps, handlers.store, request);
+  const { lastIndex } = raft.state;
+  pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
+  const fail = (): void => pending.answer(pending.ifLate());
+  if (answer === null) fail();
+  else confirm(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
 }

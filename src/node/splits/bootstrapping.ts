@@ -184,6 +184,9 @@ export class Bootstrapping {
       storage.start();
     });
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
+    // Handlers must go on even if that leader is lost, and no request comes.
+    else if (this.#host.handlers.declarations.length > 0)
+      this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
     this.state = "initialized";
     this.#onInitialized();
   }

@@ -1,4 +1,4 @@
-import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
+import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../../core/log/slot.ts";
 import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../../core/log/splits.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -14,7 +14,7 @@ import { toLogEntry } from "../storage/row.ts";
 const pulledRowsMax = 2_000;
 
 /** The system logs whose metadata entries a new shard inherits. */
-const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG];
+const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG];
 
 /**
  * The splits in a node's log, and so the slots of its shard at each index (decision 25). A shard that was split off also has the

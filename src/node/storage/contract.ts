@@ -17,7 +17,7 @@ import type {
  * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
  *
  * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
- * and `obsoleteBytes` don't, because they only say where to look, and `keys`, which only counts.
+ * and `obsoleteBytes` don't, because they only say where to look, and the two that list keys.
  */
 export interface Storage extends LogReader {
   /**
@@ -79,6 +79,10 @@ export interface Storage extends LogReader {
   listMetadata(range: MetadataRange): readonly MetadataEntry[];
   /** Like `listMetadata`, but only the keys, and also those of removed metadata entries. */
   keys(range: MetadataRange): readonly string[];
+  /** Like `listMetadata`, but only the keys. */
+  presentKeys(range: MetadataRange): readonly string[];
+  /** The next rows that belong to any log, in order. */
+  changes(range: ChangeRange): readonly Change[];
   /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
   steps(): readonly MetadataEntry[];
   /**
@@ -122,6 +126,22 @@ export interface BatchRange extends PageLimits {
   readonly until: Seq;
   /** Only entries up to here. */
   readonly upTo: Index;
+}
+
+/** Rows in (after, upTo]. */
+export interface ChangeRange {
+  readonly after: Index;
+  readonly upTo: Index;
+  readonly limit: number;
+  /** Whether plain appends are left out. An index finds the other rows. */
+  readonly skipsBatches: boolean;
+}
+
+export interface Change {
+  readonly index: Index;
+  readonly log: LogId;
+  /** Null unless the row sets or removes a metadata entry. */
+  readonly key: string | null;
 }
 
 export interface NameRange {

@@ -4,6 +4,8 @@ import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts
 import type { Entry, Index } from "../../core/raft/types.ts";
 import {
   type BatchRange,
+  type Change,
+  type ChangeRange,
   type LogHead,
   type LogUsage,
   type MetadataRange,
@@ -12,7 +14,7 @@ import {
   takeWithin,
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
-import { isFreeing, kindIn } from "./row.ts";
+import { isFreeing, kindIn, PLAIN } from "./row.ts";
 import { isNotMetadata, lastRowOf, lastRowOfKey, metadataRows } from "./schema.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import { headerColumns, headerLength, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
@@ -60,6 +62,28 @@ export class SqliteReads {
         SELECT ${next("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(3)})
       SELECT found FROM keys WHERE found IS NOT NULL`;
     return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
+  }
+
+  presentKeys({ log, prefix, after, limit, upTo }: MetadataRange): readonly string[] {
+    const query = `
+      SELECT key FROM entries AS it
+      WHERE log = ?5 AND ${metadataRows.setting}
+        AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
+        AND +idx = ${lastRowOfKey("?5", "it.key", "?4")}
+      ORDER BY key ${limitTo(3)}`;
+    return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
+  }
+
+  changes({ after, upTo, limit, skipsBatches }: ChangeRange): readonly Change[] {
+    const rows = skipsBatches
+      ? `INDEXED BY entries_that_are_no_batches WHERE kind <> '${PLAIN}' AND`
+      : "WHERE";
+    const next = `${rows} idx > ?1 AND idx <= ?2 AND +log IS NOT NULL ORDER BY idx ${limitTo(3)}`;
+    return readHeaders(this.sql, next, after, upTo, limit).map(({ idx, log, key }) => ({
+      index: idx,
+      log,
+      key,
+    }));
   }
 
   batchEntries(range: BatchRange): readonly Entry[] {

@@ -56,6 +56,8 @@ export class WriteBehind implements Storage {
   readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
   readonly listMetadata: Storage["listMetadata"] = (...args) => this.#current.listMetadata(...args);
   readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
+  readonly presentKeys: Storage["presentKeys"] = (...args) => this.#current.presentKeys(...args);
+  readonly changes: Storage["changes"] = (...args) => this.#current.changes(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
   readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);

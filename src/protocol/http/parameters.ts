@@ -6,12 +6,10 @@ import {
 } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
 import { clusterNamePattern, clusterNameRule } from "./cluster-name.ts";
+import { logNamePattern, segment } from "./log-name.ts";
 import { producerIdPattern } from "./producer-id.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
-
-const segment = "[A-Za-z0-9][A-Za-z0-9._~:-]*";
-const logNamePattern = new RegExp(`^${segment}(/${segment})*$`);
 
 /** A non-negative integer in canonical decimal form: no sign, no leading zero, no fraction, at most 2^53 - 1. */
 export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER) {
@@ -41,11 +39,6 @@ export const logName = z
     "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a letter or digit",
   )
   .openapi({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
-
-/** Whether `logName` accepts a value. It is faster than the schema. */
-export function isLogName(value: unknown): boolean {
-  return typeof value === "string" && value.length <= LOG_NAME_LENGTH_MAX && logNamePattern.test(value);
-}
 
 /** The beginning of a log's name. */
 export const logPrefix = z

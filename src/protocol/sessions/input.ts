@@ -1,6 +1,7 @@
 import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
-import { fencingToken, isLogName, logName, producerId } from "../http/parameters.ts";
+import { isLogName } from "../http/log-name.ts";
+import { fencingToken, logName, producerId } from "../http/parameters.ts";
 import { delimitersIn, parseJson } from "../http/parse-json.ts";
 import type { Problem } from "../http/problem.ts";
 import { isProducerId } from "../http/producer-id.ts";

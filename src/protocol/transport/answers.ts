@@ -1,6 +1,7 @@
 import { type OutcomeOf, outcomeKinds } from "../../core/log/outcome.ts";
 import { CodecError } from "../../core/log/packed.ts";
 import type { Command } from "../../core/log/types.ts";
+import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -25,6 +26,7 @@ const answerKinds = {
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
+  handler: ["handler", "handler-refused"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-block": ["salvaged-block"],
@@ -65,7 +67,9 @@ export type DoneAnswer<R extends Request> =
       ? OutcomesAnswer<OutcomeOf<C>>
       : R extends QueryRequest<infer Q>
         ? QueryAnswer<ResultOf<Q>>
-        : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
+        : R extends HandlerRequest<infer O>
+          ? HandlerAnswer<O>
+          : Extract<Answer, { readonly kind: (typeof answerKinds)[R["kind"]][number] }>;
 
 /** Whether this version knows the request. A later version may send other kinds. */
 export function isKnown(request: Request): boolean {

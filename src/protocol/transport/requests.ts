@@ -10,6 +10,7 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
+import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
@@ -40,6 +41,7 @@ export type Request = RequestHeader &
     | TransferRequest
     | MembersRequest
     | SplitRequest
+    | HandlerRequest
     | BootstrapRequest
     | SalvageRequest
     | SalvageBlockRequest
@@ -292,6 +294,7 @@ export type Answer = AnswerHeader &
     | MembersAnswer
     | MembersRefused
     | SplitAnswer
+    | HandlerAnswer
     | BootstrapAnswer
     | Salvaged
     | SalvagedBlock

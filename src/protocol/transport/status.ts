@@ -1,6 +1,7 @@
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../core/raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";
+import type { HandlerStatus } from "./handlers.ts";
 
 /**
  * What a node tells about itself. The fields that users see are explained once, where they get their public names: in
@@ -44,6 +45,8 @@ export interface Status {
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent: the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
+  /** Only a leader reports them. */
+  readonly handlers?: readonly HandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
 }

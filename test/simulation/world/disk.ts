@@ -312,6 +312,9 @@ export class Disk extends BaseDisk implements Storage {
     return this.#inner.freed(after, upTo);
   }
 
+  readonly presentKeys: Storage["presentKeys"] = (range) => this.#inner.presentKeys(range);
+  readonly changes: Storage["changes"] = (range) => this.#inner.changes(range);
+
   touched(after: Index, upTo: Index): readonly LogId[] {
     return this.#inner.touched(after, upTo);
   }

@@ -1,0 +1,97 @@
+/** Delivers the outbox of a cursor. Any leader may do that again, at any point, with the same result. */
+import { mustWait, type Source, unlessResumed } from "../../core/handlers/plan.ts";
+import { appendOf, failedAgain, mayBeForgotten, whyUndelivered } from "../../core/handlers/results.ts";
+import type { Outbox } from "../../core/handlers/state.ts";
+import { decide } from "../../core/log/decide.ts";
+import type { Outcome } from "../../core/log/outcome.ts";
+import { hasSlot, slotOf } from "../../core/log/slot.ts";
+import type { AppendCommand } from "../../core/log/types.ts";
+import { DELIVERY_MS } from "../host.ts";
+import type { Coroutine, TurnContext } from "./turn-context.ts";
+import type { TurnEnd } from "./work-queue.ts";
+
+/** The most appends to other shards that one log has in flight. */
+const parallelMax = 16;
+
+const tooOld =
+  "Outputs have waited for six days, so their log may no longer recognize a repeat. Resume to send them.";
+
+/** Returns what the log needs next, unless the whole outbox is delivered. */
+export function* deliver(turn: TurnContext, source: Source, outbox: Outbox): Coroutine<TurnEnd | null> {
+  const { store, handler, item } = turn;
+  const now = turn.deps.host.now();
+  const retry = unlessResumed(outbox.retry, source.control);
+  item.isFailing ||= retry !== null;
+  if (retry !== null && mustWait(retry, now)) return retry.backoff ?? "parked";
+
+  for (const [id, letter] of outbox.letters)
+    while (store.owns(item.log) && !store.writeLetter(handler.name, id, letter)) yield;
+
+  // A stopped outbox gets here only after a resume.
+  const decidedAt = outbox.retry?.backoff === null ? now : outbox.decidedAt;
+  const mustStop = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
+  const { outputs, error } = mustStop ? { ...outbox, error: tooOld } : yield* send(turn, outbox);
+  if (error === null) {
+    item.delivered = outbox.index;
+    return null;
+  }
+  const failed = failedAgain(retry, error, turn.resultContext(source));
+  const next = mustStop ? { ...failed, backoff: null } : failed;
+  const rest = { ...outbox, decidedAt, outputs, letters: [], retry: next };
+  yield* turn.update((latest) => ({ ...latest, outbox: rest }));
+  return "again";
+}
+
+/** Appends outputs, one at a time to each target. Returns those that are left, and why. */
+function* send(turn: TurnContext, outbox: Outbox) {
+  const { host } = turn.deps;
+  const left = new Set(outbox.outputs);
+  const errors = new Map<string, string>();
+  const note = (output: Outbox["outputs"][number], error: string | null): void => {
+    if (error === null) left.delete(output);
+    else errors.set(output.log, `The log ${output.log} does not take the emitted records: ${error}`);
+  };
+  const remote: Outbox["outputs"][number][] = [];
+  for (const output of outbox.outputs) {
+    if (errors.has(output.log)) continue;
+    const isBehind = remote.some(({ log }) => log === output.log);
+    const error = isBehind ? "moved" : yield* appendHere(turn, appendOf(outbox, output));
+    if (error === "moved") remote.push(output);
+    else note(output, error);
+  }
+  // Another shard must not get outputs that an election could still undo.
+  if (remote.length > 0) yield* turn.committed(turn.cursor.version);
+  for (;;) {
+    const open = remote.filter((output) => left.has(output) && !errors.has(output.log));
+    const firsts = open.filter((output) => output === open.find(({ log }) => log === output.log));
+    const wave = firsts.slice(0, parallelMax);
+    if (wave.length === 0) break;
+    const starts = wave.map((output) => (done: (result: null) => void) => {
+      host.handlers.append(appendOf(outbox, output), (answer: Outcome | string) => {
+        note(output, typeof answer === "string" ? answer : whyUndelivered(answer));
+        done(null);
+      });
+    });
+    yield* turn.call(DELIVERY_MS, starts);
+  }
+  const [error = null] = errors.values();
+  return { outputs: [...left], error };
+}
+
+/**
+ * Appends to a log of this shard, right behind the cursor. Raft commits prefixes, so the output can't exist
+ * without its cursor. Returns why it was refused, or `moved` if another shard has the log.
+ */
+function* appendHere({ deps, store }: TurnContext, command: AppendCommand): Coroutine<string | null> {
+  const { logs, host, storageLimit, proposeTo } = deps;
+  for (;;) {
+    const { slots } = store;
+    if (!hasSlot(slots, slotOf(command.name))) return "moved";
+    const now = host.now();
+    const decision = decide(command, logs, now, now, { slots });
+    if (decision.kind === "answer") return whyUndelivered(decision.outcome);
+    if (!storageLimit.takes(decision.entry, command.records.length, logs)) return "storage-full";
+    if (proposeTo(command.name, decision.entry)) return null;
+    yield;
+  }
+}

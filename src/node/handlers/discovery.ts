@@ -1,0 +1,144 @@
+import type { Declaration } from "../../core/handlers/invocation.ts";
+import { handles } from "../../core/handlers/plan.ts";
+import { type Checkpoint, keys } from "../../core/handlers/state.ts";
+import type { LogId } from "../../core/log/types.ts";
+import { toIndex } from "../../core/raft/types.ts";
+import type { HandlerDeps, HandlerStore } from "./store.ts";
+import type { WorkQueue } from "./work-queue.ts";
+
+/** The most rows that one step reads. Meanwhile the node does nothing else. */
+const rowsMax = 500;
+
+/** The most logs in a queue. Further ones are found when there is room. */
+const queuedMax = 20_000;
+
+/** The most logs that a checkpoint names. */
+const pendingMax = 200;
+
+/** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
+const replayedRowsMax = 200_000;
+
+/** The most names of logs that are remembered. If there are more, all are forgotten. */
+const namesMax = 2_000;
+
+/**
+ * Finds the logs that may have work for a handler, by reading the headers of committed rows. It reads at two
+ * places: new commits, and the older rows since the last checkpoint. So a new record never waits for those.
+ *
+ * Invariant: each log with work is in the queue, or has a row that is still to be read. Garbage collection
+ * keeps that true, because it removes a row only for a later row of the same name.
+ */
+export class Discovery {
+  readonly scope: string;
+  readonly #deps: HandlerDeps;
+  readonly #store: HandlerStore;
+  readonly #handler: Declaration;
+  readonly #queue: WorkQueue;
+  readonly #isInDoubt: boolean;
+  /** The commit index at the start. The rows up to here are the older ones. */
+  readonly #start: number;
+  readonly #rescanUntil: number;
+  /** The last older row and the last new row that were read. */
+  #older: number;
+  #newer: number;
+  #hasReadOlder = false;
+  readonly #names = new Map<LogId, string | null>();
+
+  constructor(
+    { deps, store, handler, queue }: DiscoveryDeps,
+    scope: string,
+    checkpoint: Checkpoint | null,
+    isInDoubt: boolean,
+  ) {
+    this.scope = scope;
+    this.#deps = deps;
+    this.#store = store;
+    this.#handler = handler;
+    this.#queue = queue;
+    this.#isInDoubt = isInDoubt;
+    this.#start = deps.raft.state.commitIndex;
+    this.#newer = this.#start;
+    const isUsable =
+      checkpoint?.scope === scope &&
+      this.#start - Math.max(checkpoint.index, checkpoint.rescanUntil) <= replayedRowsMax;
+    this.#older = isUsable ? checkpoint.index : 0;
+    this.#rescanUntil = isUsable ? checkpoint.rescanUntil : this.#start;
+    for (const log of isUsable ? checkpoint.pending : []) queue.add(log, 0, "backlog", isInDoubt);
+  }
+
+  /** Whether the queue has all logs with work. */
+  get isComplete(): boolean {
+    return this.#older >= this.#start && this.#newer >= this.#deps.raft.state.commitIndex;
+  }
+
+  /** Whether `step` would read anything. */
+  get hasNext(): boolean {
+    return this.#hasOlder || this.#hasNewer;
+  }
+
+  get #hasOlder(): boolean {
+    if (this.#older >= this.#start || this.#queue.size >= queuedMax / 2) return false;
+    // The checkpoint of a paused handler falls behind, and each wake would read all rows since the pause.
+    return !this.#hasReadOlder || !this.#store.control(this.#handler.name)?.value.isPaused;
+  }
+
+  get #hasNewer(): boolean {
+    return this.#newer < this.#deps.raft.state.commitIndex && this.#queue.size < queuedMax;
+  }
+
+  step(): void {
+    if (this.#hasOlder) {
+      const upTo = this.#older < this.#rescanUntil ? this.#rescanUntil : this.#start;
+      this.#older = this.#read(this.#older, upTo, "backlog");
+      this.#hasReadOlder = true;
+    }
+    if (this.#hasNewer) this.#newer = this.#read(this.#newer, this.#deps.raft.state.commitIndex, "fresh");
+  }
+
+  /** Returns the index up to which the rows are read. */
+  #read(after: number, upTo: number, lane: "fresh" | "backlog"): number {
+    const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax };
+    // The host's storage has all committed rows, and reading it does not make new entries wait for the disk.
+    const rows = this.#deps.host.storage.changes({ ...range, skipsBatches: upTo <= this.#rescanUntil });
+    for (const { index, log, key } of rows) {
+      const name = key === null ? this.#sourceOf(log) : this.#cursorOf(log, key);
+      if (name !== null) this.#queue.add(name, index, lane, lane === "backlog" && this.#isInDoubt);
+    }
+    return rows[rowsMax - 1]?.index ?? upTo;
+  }
+
+  /** The name of a log, if the handler gets its records. */
+  #sourceOf(log: LogId): string | null {
+    if (this.#names.size >= namesMax) this.#names.clear();
+    if (!this.#names.has(log)) {
+      const name = this.#deps.logs.incarnationOf(log)?.name;
+      this.#names.set(log, name !== undefined && handles(this.#handler, name) ? name : null);
+    }
+    return this.#names.get(log) ?? null;
+  }
+
+  /** The log that a cursor is for. Its outbox must be delivered even if the pattern has changed since. */
+  #cursorOf(log: LogId, key: string): string | null {
+    const prefix = keys.cursor(this.#handler.name, "");
+    return key.startsWith(prefix) && log === this.#store.log ? key.slice(prefix.length) : null;
+  }
+
+  /** It names the logs that have waited longest, so that one stopped log does not hold it back for ever. */
+  checkpoint(): Checkpoint {
+    const items = this.#queue.oldestFirst();
+    const readTo = this.#older < this.#start ? this.#older : this.#newer;
+    return {
+      scope: this.scope,
+      index: Math.min(readTo, (items[pendingMax]?.index ?? Infinity) - 1),
+      rescanUntil: this.#rescanUntil,
+      pending: items.slice(0, pendingMax).map(({ log }) => log),
+    };
+  }
+}
+
+export interface DiscoveryDeps {
+  readonly deps: HandlerDeps;
+  readonly store: HandlerStore;
+  readonly handler: Declaration;
+  readonly queue: WorkQueue;
+}

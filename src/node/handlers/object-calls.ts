@@ -1,0 +1,114 @@
+import type { Declaration, Invocation, InvocationResult } from "../../core/handlers/invocation.ts";
+import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
+import type { Outcome } from "../../core/log/outcome.ts";
+import { clusterNameOf } from "../../core/log/slot.ts";
+import type { AppendCommand } from "../../core/log/types.ts";
+import { declarations } from "../../protocol/handlers/declarations.ts";
+import { isInUse } from "../../protocol/http/cluster-name.ts";
+import type { Env } from "../../protocol/platform/env.ts";
+import { stubOf } from "../../protocol/transport/calls.ts";
+import type { NodeAddress } from "../../protocol/transport/requests.ts";
+import { byTimer } from "../../protocol/transport/time.ts";
+import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
+import { DELIVERY_MS, type HandlerHost } from "../host.ts";
+
+/** A runner sends its headers at once. If they take longer than this, it counts as out of reach, ms. */
+const headersMs = 10_000;
+
+interface Deps {
+  readonly id: DurableObjectId;
+  readonly env: Env;
+  /** Null: the node is still starting, or belongs to no shard. */
+  readonly address: () => NodeAddress | null;
+  /** Counts the time that the object is billed for. */
+  readonly until: <T>(work: Promise<T>) => Promise<T>;
+  /** Runs an input from outside. If it throws, the object is dropped. */
+  readonly guard: (run: () => void) => void;
+}
+
+/**
+ * The calls that a node in a Durable Object makes for its handlers.
+ *
+ * They use kept stubs. A handler may append, which causes the next invocation, and so on without end. A new
+ * stub is one call deeper than the object's latest event, and Cloudflare refuses the 16th call in a chain.
+ * A kept stub keeps its depth.
+ */
+export class ObjectCalls implements HandlerHost {
+  readonly #deps: Deps;
+  readonly #runners = new Map<string, DurableObjectStub>();
+  #send: ((command: AppendCommand) => Promise<Outcome>) | null = null;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** The nodes of an earlier `CLUSTER` run no handlers. */
+  get declarations(): readonly Declaration[] {
+    const node = declarations.length === 0 ? null : this.#deps.address();
+    return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations : [];
+  }
+
+  secret(): string {
+    return crypto.randomUUID();
+  }
+
+  invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void {
+    const { until, guard } = this.#deps;
+    void until(this.#invoke(invocation, timeoutMs, true)).then((result) => {
+      // The stub may be broken, or so deep that the handler's own calls fail.
+      if (result.kind !== "handled" || result.failure !== null) this.#runners.delete(invocation.handler);
+      guard(() => done(result));
+    });
+  }
+
+  async #invoke(invocation: Invocation, timeoutMs: number, mayRepeat: boolean): Promise<InvocationResult> {
+    const { handler } = invocation;
+    let hasBegun = false;
+    const use = async (signal: AbortSignal): Promise<InvocationResult> => {
+      const init = { method: "POST", body: encodeValue(invocation), signal };
+      const response = await this.#runner(handler).fetch("https://runner/", init);
+      hasBegun = true;
+      return decodeValue(new Uint8Array(await response.arrayBuffer()));
+    };
+    const limits = (ms: number, run: () => void) => {
+      const cancels = [byTimer(ms, run), byTimer(headersMs, () => hasBegun || run())];
+      return () => cancels.map((cancel) => cancel());
+    };
+    try {
+      return await reach(`the runner of ${handler}`, timeoutMs, use, limits);
+    } catch (error) {
+      if (hasBegun) return { kind: "lost" };
+      this.#runners.delete(handler);
+      // A kept stub fails if its runner was reset at any time since the last call.
+      const wasReset = error instanceof TransportError && error.linkBroke;
+      if (wasReset && mayRepeat) return this.#invoke(invocation, timeoutMs, false);
+      return { kind: "unavailable", error: messageOf(error) };
+    }
+  }
+
+  #runner(handler: string): DurableObjectStub {
+    const kept = this.#runners.get(handler);
+    if (kept !== undefined) return kept;
+    const { env, id, address } = this.#deps;
+    const node = address();
+    const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
+    const runners = jurisdiction ? env.RUNNERS.jurisdiction(jurisdiction) : env.RUNNERS;
+    const stub = stubOf(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
+    this.#runners.set(handler, stub);
+    return stub;
+  }
+
+  append(command: AppendCommand, done: (answer: Outcome | string) => void): void {
+    const { until, guard } = this.#deps;
+    void until(this.#append(command).catch(messageOf)).then((answer) => guard(() => done(answer)));
+  }
+
+  async #append(command: AppendCommand): Promise<Outcome> {
+    // A node of a cluster with one shard never needs the routing, and starts faster without it.
+    const { appendsOfObject } = await import("../../routing/isolate.ts");
+    this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
+    return this.#send(command);
+  }
+}
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -1,0 +1,134 @@
+/**
+ * What operators ask of a handler. An operation only notes a replay or a redrive in the state. The log's next
+ * turn carries it out, so it never spoils the result of a call in flight.
+ */
+import type { Declaration } from "../../core/handlers/invocation.ts";
+import { literalPrefix } from "../../core/handlers/pattern.ts";
+import { handles, positioned, positionOf, type Source } from "../../core/handlers/plan.ts";
+import { type Control, keys, logOfLetter } from "../../core/handlers/state.ts";
+import type {
+  HandlerAnswer,
+  HandlerOperation,
+  HandlerRefusal,
+  HandlerRequest,
+  HandlerResults,
+} from "../../protocol/transport/handlers.ts";
+import type { HandlerDeps, HandlerStore } from "./store.ts";
+
+/** The most logs or keys that one operation looks at. Meanwhile the node does nothing else. */
+const pageMax = 500;
+
+type Operation<Kind> = HandlerOperation & { readonly kind: Kind };
+
+/** Null: the leader did not accept all entries. The request can be sent again. */
+type Served = HandlerAnswer | null;
+
+interface Target {
+  readonly deps: Pick<HandlerDeps, "host" | "logs" | "storage" | "raft">;
+  readonly store: HandlerStore;
+  readonly handler: Declaration;
+}
+
+const result = (given: HandlerResults[keyof HandlerResults]): Served => ({ kind: "handler", result: given });
+const refused = (reason: HandlerRefusal): Served => ({ kind: "handler-refused", reason });
+const written = (isWritten: boolean): Served => (isWritten ? result(null) : null);
+
+/** Decides a request on all entries so far. The caller holds the answer back until they are committed. */
+export function operate(deps: Target["deps"], store: HandlerStore, request: HandlerRequest): Served {
+  const { handler: name, operation } = request;
+  const handler = deps.host.handlers.declarations.find((declared) => declared.name === name);
+  if (handler !== undefined && !store.register(handler)) return null;
+  if (operation.kind === "delete") return handler ? refused("handler-in-use") : deleteSome(store, name);
+  const control = store.control(name)?.value;
+  if (operation.kind === "restore") {
+    const isRepeat = String(control?.secrets) === String(operation.control.secrets);
+    return written(isRepeat || store.write(keys.control(name), operation.control));
+  }
+  if (control === undefined) return refused("handler-not-found");
+  if ("at" in operation && operation.at < control.changedAt) return refused("overtaken");
+  const change = (fields: Partial<Control>) => store.write(keys.control(name), { ...control, ...fields });
+
+  switch (operation.kind) {
+    case "describe":
+      return result({ changedAt: control.changedAt, isDeclared: handler !== undefined });
+    case "pause":
+      return written(change({ isPaused: true, changedAt: operation.at }));
+    case "resume":
+      return written(change({ isPaused: false, resumedAt: operation.at, changedAt: operation.at }));
+    case "letters":
+      return result(listLetters(store, name, operation));
+    case "dismiss":
+      return written(operation.ids.every((id) => store.writeLetter(name, id, null)));
+    default:
+      return handler ? rerun({ deps, store, handler }, operation, change) : refused("handler-not-found");
+  }
+}
+
+/** The operations that need the handler's code. */
+function rerun(
+  target: Target,
+  operation: Operation<"count" | "replay" | "redrive" | "dismiss">,
+  change: (fields: Partial<Control>) => boolean,
+): Served {
+  if (operation.kind === "count") return result(countReplay(target, operation));
+  if (operation.kind !== "replay") return written(redrive(target, operation.ids));
+  const { log, at, from, emits } = operation;
+  const replay = { at, from, emits };
+  if (log === null) return written(change({ replay, changedAt: at }));
+  const { store, handler } = target;
+  const source = sourceOf(target, log);
+  const cursor = store.cursor(handler.name, log).value;
+  if (source === null || cursor.replayedAt >= at) return result(null);
+  const next = { ...cursor, replay: { ...replay, log: source.incarnation.id } };
+  return written(change({ changedAt: at }) && store.write(keys.cursor(handler.name, log), next));
+}
+
+/** Null unless this shard has the log, and the handler gets its records. */
+function sourceOf({ deps, store, handler }: Target, log: string): Source | null {
+  const source = handles(handler, log) && store.owns(log) ? store.source(handler, log, deps.logs) : null;
+  return source?.incarnation.deleted ? null : source;
+}
+
+function countReplay(target: Target, { log, from, after }: Operation<"count">): HandlerResults["count"] {
+  const { deps, store, handler } = target;
+  const range = { prefix: literalPrefix(handler.pattern), after, limit: pageMax };
+  const names = log === null ? deps.storage.names({ ...range, upTo: deps.raft.state.lastIndex }) : [log];
+  const sources = names.flatMap((name) => sourceOf(target, name) ?? []);
+  let records = 0;
+  for (const source of sources) {
+    const { position } = positioned(store.cursor(handler.name, source.incarnation.name).value, source);
+    records += Math.max(0, position - positionOf(from, source));
+  }
+  return { logs: sources.length, records, next: names[pageMax - 1] ?? null };
+}
+
+function listLetters(store: HandlerStore, handler: string, { prefix, after, limit }: Operation<"letters">) {
+  const ids = store.letterIds(handler, prefix, limit, after);
+  const own = ids.filter((id) => store.owns(logOfLetter(id)));
+  return { letters: own.flatMap((id) => store.letter(handler, id) ?? []), next: ids[limit - 1] ?? null };
+}
+
+function redrive({ store, handler }: Target, ids: readonly string[]): boolean {
+  return [...Map.groupBy(ids, logOfLetter)].every(([log, [first = "", ...rest]]) => {
+    // A prefix of an id sorts just before it.
+    const range = { after: first.slice(0, -1), last: rest.at(-1) ?? first };
+    const cursor = store.cursor(handler.name, log).value;
+    const isAsked = cursor.redrives.some(({ after, last }) => after <= range.after && range.last <= last);
+    if (isAsked || !store.owns(log)) return true;
+    return store.write(keys.cursor(handler.name, log), { ...cursor, redrives: [...cursor.redrives, range] });
+  });
+}
+
+/** The control goes last, so that the handler is listed until nothing else is left of it. */
+function deleteSome(store: HandlerStore, name: string): Served {
+  const isThere = (key: string): boolean => store.read(key) !== null;
+  const left = [
+    ...[keys.checkpoint(name)].filter(isThere),
+    ...store.keys(keys.letter(name, ""), pageMax),
+    ...store.keys(keys.cursor(name, ""), pageMax),
+    ...[keys.control(name)].filter(isThere),
+  ];
+  store.forgetLetterCounts();
+  const isWritten = left.slice(0, pageMax).every((key) => store.write(key, null));
+  return isWritten ? result({ isDone: left.length <= pageMax }) : null;
+}

@@ -1,0 +1,113 @@
+import { nextStep, type Source, unlessResumed } from "../../core/handlers/plan.ts";
+import { type Cursor, keys } from "../../core/handlers/state.ts";
+import type { LogView } from "../../core/log/view.ts";
+import type { HandlerLogStatus, HandlerStatus } from "../../protocol/transport/handlers.ts";
+import type { Scheduler } from "./scheduler.ts";
+import type { HandlerDeps, HandlerStore } from "./store.ts";
+import type { WorkItem } from "./work-queue.ts";
+
+/** The most logs of a handler that a report looks at, and that it lists. */
+const countedMax = 500;
+const listedMax = 20;
+
+/** The most handlers that are reported although they are no longer in the code. */
+const removedMax = 100;
+
+/** A report of more logs than it lists is kept this long, ms. Each new isolate asks for the status. */
+const keptMs = 1_000;
+
+const severity = { stopped: 0, failing: 1, active: 2 } as const;
+
+/** Says how far the handlers are. It looks only at logs with work, so idle logs cost nothing. */
+export class Reporter {
+  readonly #deps: HandlerDeps;
+  readonly #store: HandlerStore;
+  #last: { readonly at: number; readonly index: number; readonly report: HandlerStatus[] } | null = null;
+
+  constructor(deps: HandlerDeps, store: HandlerStore) {
+    this.#deps = deps;
+    this.#store = store;
+  }
+
+  report(schedulers: readonly Scheduler[]): readonly HandlerStatus[] {
+    const { raft, host, now } = this.#deps;
+    const { commitIndex: index, sleepState } = raft.state;
+    const last = this.#last;
+    const isCostly = schedulers.some(({ queue }) => queue.size > listedMax);
+    if (isCostly && last && (now() - last.at < keptMs || last.index === sleepState?.index))
+      return last.report;
+
+    const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
+    const prefix = keys.control("");
+    const stored = this.#store
+      .keys(prefix, patterns.size + removedMax)
+      .map((key) => key.slice(prefix.length));
+    const report = Array.from(new Set([...patterns.keys(), ...stored]), (name) => {
+      const scheduler = schedulers.find(({ handler }) => handler.name === name);
+      return this.#statusOf(name, patterns.get(name) ?? null, scheduler);
+    });
+    this.#last = isCostly ? { at: now(), index, report } : null;
+    return report;
+  }
+
+  #statusOf(name: string, pattern: string | null, scheduler: Scheduler | undefined): HandlerStatus {
+    const logs = scheduler === undefined ? [] : this.#logsOf(scheduler);
+    logs.sort((a, b) => severity[a.status] - severity[b.status] || a.waitingSince - b.waitingSince);
+    return {
+      name,
+      pattern,
+      isPaused: this.#store.control(name)?.value.isPaused ?? false,
+      openLetters: this.#store.openLetters(name),
+      lag: logs.reduce((sum, { lag }) => sum + lag, 0),
+      waitingSince: logs.length === 0 ? null : Math.min(...logs.map(({ waitingSince }) => waitingSince)),
+      failingLogs: logs.filter(({ status }) => status === "failing").length,
+      stoppedLogs: logs.filter(({ status }) => status === "stopped").length,
+      logs: logs.slice(0, listedMax),
+      isComplete: scheduler ? scheduler.isComplete && scheduler.queue.size <= countedMax : pattern === null,
+    };
+  }
+
+  #logsOf({ handler, queue }: Scheduler): HandlerLogStatus[] {
+    const { logs: view, host, raft } = this.#deps;
+    const items = queue.oldestFirst().toSorted((a, b) => Number(b.isFailing) - Number(a.isFailing));
+    return items.slice(0, countedMax).flatMap((item) => {
+      const source = this.#store.owns(item.log) ? this.#store.source(handler, item.log, view) : null;
+      const { value, version } = this.#store.cursor(handler.name, item.log);
+      const isCommitted = version <= raft.state.commitIndex;
+      return (source && statusOfLog(item, value, source, { view, now: host.now(), isCommitted })) ?? [];
+    });
+  }
+}
+
+/** Null: the log has no work. */
+function statusOfLog(
+  item: WorkItem,
+  stored: Cursor,
+  source: Source,
+  { view, now, isCommitted }: { readonly view: LogView; readonly now: number; readonly isCommitted: boolean },
+): HandlerLogStatus | null {
+  const { control, incarnation, tail } = source;
+  const { kind, cursor } = nextStep(stored, source, now);
+  const outbox = stored.outbox?.index === item.delivered ? null : stored.outbox;
+  const isIdle = kind === "idle";
+  if (isIdle && isCommitted && outbox === null && stored.redrives.length === 0) return null;
+  const { position } = cursor;
+  const retry = unlessResumed(outbox?.retry ?? null, control) ?? (isIdle ? null : cursor.retry);
+  const oldest = isIdle ? null : view.batchAt(incarnation.id, Math.max(position, incarnation.state.earliest));
+  // An old record has waited only since the replay, or since the handler was deployed.
+  const recordSince = Math.max(oldest?.timestamp ?? now, cursor.replayedAt, control.createdAt);
+  const failingStatus = retry?.backoff === null ? "stopped" : "failing";
+  return {
+    name: item.log,
+    position,
+    lag: isIdle ? 0 : Math.max(0, tail - position),
+    waitingSince: Math.min(now, recordSince, outbox?.decidedAt ?? now),
+    status: retry === null ? "active" : failingStatus,
+    failure: retry && {
+      error: retry.error,
+      at: retry.at,
+      attempts: retry.attempts,
+      retryAt: retry.backoff?.until ?? null,
+    },
+  };
+}

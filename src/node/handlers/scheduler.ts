@@ -1,0 +1,125 @@
+import type { Declaration } from "../../core/handlers/invocation.ts";
+import { type Checkpoint, type Control, keys, scopeOf } from "../../core/handlers/state.ts";
+import { Discovery, type DiscoveryDeps } from "./discovery.ts";
+import type { Versioned } from "./store.ts";
+import { takeTurn } from "./turn.ts";
+import { type Coroutine, type Leadership, TurnContext } from "./turn-context.ts";
+import { type TurnEnd, WorkQueue } from "./work-queue.ts";
+
+/** The most turns that begin in one cycle. Most turns only find that a log has no work. */
+const turnsMax = 64;
+
+/** A checkpoint is stored once it saves the next leader this many rows. */
+const checkpointRows = 256;
+
+/** What a sleeping leader keeps for its next instance. */
+export interface SchedulerHints {
+  readonly pattern: string;
+  readonly checkpoint: Checkpoint;
+  /** The `index` of the checkpoint in the log. */
+  readonly storedIndex: number;
+  /** Whether a long call was in flight. It is lost if there is a next instance. */
+  readonly wasCalling: boolean;
+}
+
+/** Runs one handler in the logs of a shard, for one term. */
+export class Scheduler {
+  readonly handler: Declaration;
+  readonly queue: WorkQueue;
+  readonly #leadership: Leadership;
+  readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
+  #discovery: Discovery;
+  #controlVersion: number;
+  #storedIndex: number;
+
+  constructor(
+    leadership: Leadership,
+    handler: Declaration,
+    control: Versioned<Control>,
+    hints: SchedulerHints | undefined,
+  ) {
+    const { store, deps } = leadership;
+    const { role } = deps.raft.state;
+    this.handler = handler;
+    this.queue = new WorkQueue(handler.maxConcurrency);
+    this.#leadership = leadership;
+    this.#controlVersion = control.version;
+    const scope = scopeOf(handler.pattern, control.value);
+    const checkpoint = hints?.checkpoint ?? store.read<Checkpoint>(keys.checkpoint(handler.name))?.value;
+    this.#storedIndex = checkpoint?.scope === scope ? (hints?.storedIndex ?? checkpoint.index) : 0;
+    const isInherited = role.name === "leader" && control.version < role.termStart;
+    this.#discovery = new Discovery(this.#parts, scope, checkpoint ?? null, hints?.wasCalling ?? isInherited);
+  }
+
+  get #parts(): DiscoveryDeps {
+    const { deps, store } = this.#leadership;
+    return { deps, store, handler: this.handler, queue: this.queue };
+  }
+
+  /** Whether the queue has all logs with work. */
+  get isComplete(): boolean {
+    return this.#discovery.isComplete;
+  }
+
+  /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work. */
+  get dueAt(): number {
+    if (this.#discovery.hasNext || this.queue.hasNext) return 0;
+    return Math.min(this.queue.dueAt, ...Array.from(this.#turns.keys(), ({ dueAt }) => dueAt));
+  }
+
+  /** Does a bounded part of the work. Returns whether more can be done at once. */
+  run(): boolean {
+    for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
+    if (!this.#followControl()) return false;
+    this.#discovery.step();
+    for (let begun = 0; begun < turnsMax; begun += 1) {
+      const item = this.queue.take();
+      if (item === null) break;
+      const turn = new TurnContext(this.#leadership, this.handler, item);
+      this.#resume(turn, takeTurn(turn));
+    }
+    return this.#discovery.hasNext || this.queue.hasNext;
+  }
+
+  #resume(turn: TurnContext, coroutine: Coroutine<TurnEnd>): void {
+    const { done, value: end } = coroutine.next();
+    if (done) {
+      this.#turns.delete(turn);
+      this.queue.end(turn.item, end);
+    } else this.#turns.set(turn, coroutine);
+  }
+
+  /** False: the control is not committed. Ids depend on it, and must be the same under the next leader. */
+  #followControl(): boolean {
+    const { store, deps } = this.#leadership;
+    const control = store.control(this.handler.name);
+    if (control === null || control.version > deps.raft.state.commitIndex) return false;
+    if (control.version === this.#controlVersion) return true;
+    this.#controlVersion = control.version;
+    this.queue.releaseAll();
+    const scope = scopeOf(this.handler.pattern, control.value);
+    if (scope !== this.#discovery.scope) {
+      this.#discovery = new Discovery(this.#parts, scope, null, false);
+      this.#storedIndex = 0;
+    }
+    return true;
+  }
+
+  /** Stores a checkpoint if that is worth a write. It follows the cursors that it relies on in the log. */
+  storeCheckpoint(): void {
+    const { store, deps } = this.#leadership;
+    if (deps.raft.state.commitIndex < this.#storedIndex + checkpointRows) return;
+    const checkpoint = this.#discovery.checkpoint();
+    if (checkpoint.index < this.#storedIndex + checkpointRows) return;
+    if (store.write(keys.checkpoint(this.handler.name), checkpoint)) this.#storedIndex = checkpoint.index;
+  }
+
+  sleep(): SchedulerHints {
+    return {
+      pattern: this.handler.pattern,
+      checkpoint: this.#discovery.checkpoint(),
+      storedIndex: this.#storedIndex,
+      wasCalling: this.#turns.size > 0,
+    };
+  }
+}

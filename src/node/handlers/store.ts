@@ -1,0 +1,168 @@
+import type { Declaration } from "../../core/handlers/invocation.ts";
+import { firstControl, type Source } from "../../core/handlers/plan.ts";
+import {
+  blankCursor,
+  type Control,
+  type Cursor,
+  decodeValue,
+  encodeValue,
+  keys,
+  LETTERS_MAX,
+  type Letter,
+  logOfLetter,
+} from "../../core/handlers/state.ts";
+import { decide } from "../../core/log/decide.ts";
+import { metadataChange } from "../../core/log/decide-metadata.ts";
+import { HANDLERS_LOG } from "../../core/log/limits.ts";
+import { holds, isWhole } from "../../core/log/slot.ts";
+import { createCommand } from "../../core/log/state.ts";
+import { seek } from "../../core/log/sweep.ts";
+import type { LogEntry, LogId } from "../../core/log/types.ts";
+import type { LogView } from "../../core/log/view.ts";
+import type { NodeDeps } from "../host.ts";
+import type { Replica } from "../reading/replica.ts";
+import type { StorageLimit } from "../tasks/storage-limit.ts";
+
+/** What handlers need from their node. */
+export interface HandlerDeps extends NodeDeps {
+  /** The logs as of the leader's last entry, committed or not. */
+  readonly logs: LogView;
+  readonly replica: Replica;
+  readonly storageLimit: StorageLimit;
+  /** Proposes an entry of the log with this name. False: the leader accepts none at the moment. */
+  readonly proposeTo: (name: string, entry: LogEntry) => boolean;
+}
+
+/** A stored value, and the index of its entry; 0: there is none. */
+export interface Versioned<T> {
+  readonly value: T;
+  readonly version: number;
+}
+
+/**
+ * A leader's access to the state of its handlers, as of its last entry. It lasts for one term, in which only
+ * this node writes. A write returns false if the leader accepts no entry at the moment.
+ */
+export class HandlerStore {
+  readonly #deps: HandlerDeps;
+  readonly #controls = new Map<string, Versioned<Control> | null>();
+  readonly #letterCounts: Map<string, number>;
+  /** The end of the shard's slots when the letters were counted. */
+  #countedUntil: number;
+
+  constructor(deps: HandlerDeps, letterCounts: readonly (readonly [string, number])[] = []) {
+    this.#deps = deps;
+    this.#letterCounts = new Map(letterCounts);
+    this.#countedUntil = this.slots.until;
+  }
+
+  /** Null: no handler has ever stored anything here. */
+  get log(): LogId | null {
+    return this.#deps.logs.incarnation(HANDLERS_LOG)?.id ?? null;
+  }
+
+  /** An uncommitted split counts too, because any new entry would follow it. */
+  get slots() {
+    return this.#deps.splits.slotsAt(this.#deps.raft.state.lastIndex);
+  }
+
+  /** Whether a log's cursor and letters belong to this shard. They go with the name's newest incarnation. */
+  owns(name: string): boolean {
+    if (isWhole(this.slots)) return true;
+    const incarnation = this.#deps.logs.incarnation(name);
+    return incarnation !== null && holds(this.slots, incarnation);
+  }
+
+  read<T>(key: string): Versioned<T> | null {
+    const { log } = this;
+    const entry = log === null ? null : this.#deps.logs.metadata(log, key);
+    return entry && { value: decodeValue<T>(entry.value), version: entry.version };
+  }
+
+  /** Null removes the value. */
+  write(key: string, value: object | null): boolean {
+    const { logs: view, host, proposeTo } = this.#deps;
+    const now = host.now();
+    const creation = this.log === null ? decide(createCommand(HANDLERS_LOG), view, now) : null;
+    if (creation?.kind === "propose") proposeTo(HANDLERS_LOG, creation.entry);
+    const incarnation = view.incarnation(HANDLERS_LOG);
+    if (incarnation === null) return false;
+    this.#controls.delete(key);
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
+    return proposeTo(HANDLERS_LOG, metadataChange(subject, key, value && encodeValue(value)));
+  }
+
+  /** The keys with a prefix, in order. */
+  keys(prefix: string, limit: number, after: string | null = null): readonly string[] {
+    const { log } = this;
+    const { storage, raft } = this.#deps;
+    return log === null ? [] : storage.presentKeys({ log, prefix, after, limit, upTo: raft.state.lastIndex });
+  }
+
+  control(handler: string): Versioned<Control> | null {
+    const key = keys.control(handler);
+    const control = this.#controls.get(key) ?? this.read<Control>(key);
+    if (control !== null) this.#controls.set(key, control);
+    return control;
+  }
+
+  /** Writes the first control of a handler, unless it has one. */
+  register(handler: Declaration): boolean {
+    const { host } = this.#deps;
+    if (this.control(handler.name) !== null) return true;
+    return this.write(keys.control(handler.name), firstControl(handler, host.handlers.secret(), host.now()));
+  }
+
+  cursor(handler: string, log: string): Versioned<Cursor> {
+    return this.read<Cursor>(keys.cursor(handler, log)) ?? { value: blankCursor, version: 0 };
+  }
+
+  /** Null: the view has no such log. In the archive, its `seek` finds only the beginning of a segment. */
+  source(handler: Declaration, name: string, view: LogView): Source | null {
+    const control = this.control(handler.name)?.value;
+    const incarnation = view.incarnation(name);
+    if (control === undefined || incarnation === null) return null;
+    const { id: log, state } = incarnation;
+    const tail = view.tail(log).seq;
+    const span = { log, from: Math.max(state.start, state.earliest), until: tail };
+    const seekTime = (time: number) => seek(span, view, ({ timestamp }) => timestamp < time);
+    return { handler, control, incarnation, tail, seek: seekTime };
+  }
+
+  letter(handler: string, id: string): Letter | null {
+    return this.read<Letter>(keys.letter(handler, id))?.value ?? null;
+  }
+
+  /** The ids of open letters, in order. After a split, some may belong to the other shard. */
+  letterIds(handler: string, prefix: string, limit: number, after: string | null = null): readonly string[] {
+    const found = this.keys(keys.letter(handler, prefix), limit, after && keys.letter(handler, after));
+    return found.map((key) => key.slice(keys.letter(handler, "").length));
+  }
+
+  /** Null closes the letter. */
+  writeLetter(handler: string, id: string, letter: Letter | null): boolean {
+    const old = this.letter(handler, id);
+    if (old === null && letter === null) return true;
+    // A record that has a letter may fail again in a replay. It still owes its outputs.
+    const merged = letter && { ...letter, emits: letter.emits || old?.emits === true };
+    const count = this.openLetters(handler) + Number(letter !== null) - Number(old !== null);
+    const isWritten = this.write(keys.letter(handler, id), merged);
+    if (isWritten && this.owns(logOfLetter(id))) this.#letterCounts.set(handler, count);
+    return isWritten;
+  }
+
+  /** A restore writes letters without this class, so its end calls for a new count. */
+  forgetLetterCounts(): void {
+    this.#letterCounts.clear();
+    this.#countedUntil = this.slots.until;
+  }
+
+  openLetters(handler: string): number {
+    if (this.#countedUntil !== this.slots.until) this.forgetLetterCounts();
+    const count =
+      this.#letterCounts.get(handler) ??
+      this.letterIds(handler, "", 2 * LETTERS_MAX).filter((id) => this.owns(logOfLetter(id))).length;
+    this.#letterCounts.set(handler, count);
+    return count;
+  }
+}

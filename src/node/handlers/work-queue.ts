@@ -1,0 +1,116 @@
+import type { Delay } from "../../core/handlers/state.ts";
+import { isInForce } from "../../core/log/metadata.ts";
+
+/** A log that may have work for a handler. Only memory has this: the next leader finds the log again. */
+export interface WorkItem {
+  readonly log: string;
+  /** A row that leads to this log. No checkpoint may pass it, unless the checkpoint names the log. */
+  index: number;
+  /** Whether an invocation may have been lost that the cursor has not counted yet. */
+  isInDoubt: boolean;
+  isFailing: boolean;
+  /** The `index` of an outbox that is delivered, although the cursor still has it. */
+  delivered: number | null;
+  /** The most records worth sending. A slow handler gets through few of them in its time slice. */
+  batchSize: number;
+}
+
+/** What a log needs after its turn: nothing, another turn, a delay, or an operator. */
+export type TurnEnd = "idle" | "again" | Delay | "parked";
+
+/**
+ * Decides whose turn it is, like the work queue of a Kubernetes controller. A log has one turn at a time. If
+ * it changes during its turn, it gets another one.
+ *
+ * Three lanes take turns. So a new record does not wait behind backlogs, and neither waits behind retries.
+ */
+export class WorkQueue {
+  readonly #items = new Map<string, WorkItem>();
+  readonly #fresh = new Set<WorkItem>();
+  readonly #backlog = new Set<WorkItem>();
+  readonly #retries = new Set<WorkItem>();
+  #lanes = [this.#fresh, this.#backlog, this.#retries];
+  /** The logs that have their turn, each with whether it has changed since the turn began. */
+  readonly #active = new Map<WorkItem, boolean>();
+  /** Null: it waits for an operator. */
+  readonly #waiting = new Map<WorkItem, Delay | null>();
+  readonly #concurrency: number;
+
+  constructor(concurrency: number) {
+    this.#concurrency = concurrency;
+  }
+
+  get size(): number {
+    return this.#items.size;
+  }
+
+  /** All logs, those with the oldest rows first. */
+  oldestFirst(): readonly WorkItem[] {
+    return [...this.#items.values()].sort((a, b) => a.index - b.index);
+  }
+
+  /** Notes that the row at `index` has changed a log. */
+  add(log: string, index: number, lane: "fresh" | "backlog", isInDoubt = false): void {
+    const known = this.#items.get(log);
+    const item = known ?? { log, index, isInDoubt, isFailing: false, delivered: null, batchSize: Infinity };
+    item.index = index;
+    this.#items.set(log, item);
+    if (this.#active.has(item)) this.#active.set(item, true);
+    else if (known === undefined || this.#waiting.has(item))
+      this.#enqueue(item, lane === "fresh" ? this.#fresh : this.#backlog);
+  }
+
+  #enqueue(item: WorkItem, lane = this.#backlog): void {
+    this.#waiting.delete(item);
+    (item.isFailing ? this.#retries : lane).add(item);
+  }
+
+  get hasNext(): boolean {
+    return this.#nextLane() !== undefined;
+  }
+
+  /** Failing logs get at most half of the turns at a time, because their calls may hang. */
+  #nextLane(): Set<WorkItem> | undefined {
+    if (this.#active.size >= this.#concurrency) return undefined;
+    const mayRetry = (): boolean =>
+      [...this.#active.keys()].filter(({ isFailing }) => isFailing).length < this.#concurrency / 2;
+    return this.#lanes.find((lane) => lane.size > 0 && (lane !== this.#retries || mayRetry()));
+  }
+
+  /** Begins the next turn. Null: no log is ready, or all turns are taken. */
+  take(): WorkItem | null {
+    const lane = this.#nextLane();
+    const [item] = lane ?? [];
+    if (lane === undefined || item === undefined) return null;
+    lane.delete(item);
+    this.#lanes = [...this.#lanes.filter((other) => other !== lane), lane];
+    this.#active.set(item, false);
+    return item;
+  }
+
+  end(item: WorkItem, end: TurnEnd): void {
+    const hasChanged = this.#active.get(item);
+    this.#active.delete(item);
+    if (hasChanged || end === "again") this.#enqueue(item);
+    else if (end === "idle") this.#items.delete(item.log);
+    else this.#waiting.set(item, end === "parked" ? null : end);
+  }
+
+  /** Ends the delays that are over. `now` is ms since the epoch. */
+  releaseDue(now: number): void {
+    for (const [item, delay] of this.#waiting) if (delay && !isInForce(delay, now)) this.#enqueue(item);
+  }
+
+  /** Gives each log another turn, because an operator has changed the handler. */
+  releaseAll(): void {
+    for (const item of this.#waiting.keys()) this.#enqueue(item);
+    for (const item of this.#active.keys()) this.#active.set(item, true);
+  }
+
+  /** When the first delay ends, ms since the epoch. Infinite: there is none. */
+  get dueAt(): number {
+    let first = Infinity;
+    for (const delay of this.#waiting.values()) first = Math.min(first, delay?.until ?? first);
+    return first;
+  }
+}

@@ -1,0 +1,101 @@
+import type { Control, Letter, Replay } from "../../core/handlers/state.ts";
+
+/**
+ * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
+ * logs. Sending it twice has the effect of sending it once.
+ */
+export interface HandlerRequest<O extends HandlerOperation = HandlerOperation> {
+  readonly kind: "handler";
+  readonly handler: string;
+  readonly operation: O;
+}
+
+/**
+ * `at` is a stamp, the same for all shards: the present time, but more than each `changedAt` that `describe`
+ * has just given. A `log` of null means all logs.
+ */
+export type HandlerOperation =
+  | { readonly kind: "describe" }
+  | { readonly kind: "pause" | "resume"; readonly at: number }
+  | ({ readonly kind: "replay"; readonly log: string | null } & Replay)
+  /** Counts what a replay would repeat, in some of the logs whose names come after `after`. */
+  | {
+      readonly kind: "count";
+      readonly log: string | null;
+      readonly from: Replay["from"];
+      readonly after: string | null;
+    }
+  /** Lists open dead letters by their ids: see `letterPrefix`. */
+  | {
+      readonly kind: "letters";
+      readonly prefix: string;
+      readonly after: string | null;
+      readonly limit: number;
+    }
+  /** `ids` is a page of such a list. So a late request can't close a letter that nobody has seen. */
+  | { readonly kind: "redrive" | "dismiss"; readonly ids: readonly string[] }
+  /** Removes some state of a handler that is no longer in the code. */
+  | { readonly kind: "delete" }
+  /** Takes the control from a backup, unless an earlier run of the same restore has done that. */
+  | { readonly kind: "restore"; readonly control: Control };
+
+/** The result of each operation. `next`: there may be more after this name or id. */
+export interface HandlerResults {
+  readonly describe: { readonly changedAt: number; readonly isDeclared: boolean };
+  readonly pause: null;
+  readonly resume: null;
+  readonly replay: null;
+  /** `logs` counts the handler's logs that were looked at. */
+  readonly count: { readonly logs: number; readonly records: number; readonly next: string | null };
+  readonly letters: { readonly letters: readonly Letter[]; readonly next: string | null };
+  readonly redrive: null;
+  readonly dismiss: null;
+  readonly delete: { readonly isDone: boolean };
+  readonly restore: null;
+}
+
+export type HandlerAnswer<O extends HandlerOperation = HandlerOperation> =
+  | { readonly kind: "handler"; readonly result: HandlerResults[O["kind"]] }
+  | { readonly kind: "handler-refused"; readonly reason: HandlerRefusal };
+
+export type HandlerRefusal =
+  /** The leader's code does not declare it. It has no state either, or the operation needs its function. */
+  | "handler-not-found"
+  /** The leader's code declares it, so its state can't be deleted. */
+  | "handler-in-use"
+  /** A request with a later stamp came first. */
+  | "overtaken";
+
+/** What the leader of a shard reports about a handler. Times are ms since the epoch, on its clock. */
+export interface HandlerStatus {
+  readonly name: string;
+  /** Null: the handler is no longer in the code. */
+  readonly pattern: string | null;
+  readonly isPaused: boolean;
+  readonly openLetters: number;
+  /** Unhandled records in all logs. */
+  readonly lag: number;
+  /** Since when the oldest unhandled record or undelivered output has waited. Null: nothing waits. */
+  readonly waitingSince: number | null;
+  readonly failingLogs: number;
+  readonly stoppedLogs: number;
+  /** A few of the logs that have work, the worst first. */
+  readonly logs: readonly HandlerLogStatus[];
+  /** False: more logs may have work than were counted. */
+  readonly isComplete: boolean;
+}
+
+export interface HandlerLogStatus {
+  readonly name: string;
+  readonly position: number;
+  readonly lag: number;
+  readonly waitingSince: number;
+  readonly status: "active" | "failing" | "stopped";
+  /** Null while it is active. `retryAt` is null once it has stopped. */
+  readonly failure: {
+    readonly error: string;
+    readonly at: number;
+    readonly attempts: number;
+    readonly retryAt: number | null;
+  } | null;
+}

@@ -1,0 +1,73 @@
+import { type Duration, toMs } from "../client/options.ts";
+import type { RecordFailure } from "../core/handlers/invocation.ts";
+
+/**
+ * Throw it in a handler if the record can never succeed. It becomes a dead letter at once. The error of the
+ * same name from `cloudflare:workflows` works too.
+ * @example throw new NonRetryableError("The customer does not exist.");
+ */
+export class NonRetryableError extends Error {
+  override readonly name = "NonRetryableError";
+}
+
+const delayMsMax = 86_400_000;
+
+/**
+ * Throw it in a handler to choose the delay before the next attempt, as after a 429 (RFC 6585 §4). It counts
+ * as an attempt, like any other error.
+ * @example throw new RetryAfterError("The API is rate limited.", "30s");
+ */
+export class RetryAfterError extends Error {
+  override readonly name = "RetryAfterError";
+  /** The delay in ms, at most a day. Null if it was not a number: then the usual backoff applies. */
+  readonly delayMs: number | null;
+
+  /** @param delay ms, or a text such as `"30s"` */
+  constructor(message: string, delay: Duration, options?: ErrorOptions) {
+    super(message, options);
+    const ms = toMs(delay);
+    this.delayMs = Number.isNaN(ms) ? null : Math.ceil(Math.min(Math.max(0, ms), delayMsMax));
+  }
+}
+
+/** What a thrown value means for its record. */
+export function failureOf(thrown: unknown): RecordFailure {
+  const isPermanent = thrown instanceof Error && thrown.name === "NonRetryableError";
+  const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
+  return { error: describe(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
+}
+
+const summaryLengthMax = 1_000;
+const stackLengthMax = 600;
+const causesMax = 4;
+
+/** A text for whatever was thrown. The first line has the message and its causes. The stack follows. */
+export function describe(thrown: unknown): string {
+  try {
+    const lines = thrown instanceof Error ? (thrown.stack ?? "").split("\n") : [];
+    const frames = lines.filter((line) => /^\s+at /.test(line));
+    const stack = frames.slice(0, 5).join("\n").slice(0, stackLengthMax);
+    const summary = summaryOf(thrown, causesMax).slice(0, summaryLengthMax).replace(/\s+/g, " ");
+    return `${summary}\n${stack}`.trimEnd().toWellFormed();
+  } catch {
+    return "The handler threw a value that can't be printed.";
+  }
+}
+
+function summaryOf(thrown: unknown, depth: number): string {
+  if (thrown instanceof Response) return `A response with status ${thrown.status}`;
+  if (!(thrown instanceof Error)) return typeof thrown === "object" ? jsonOf(thrown) : String(thrown);
+  const causes: unknown[] = thrown instanceof AggregateError ? thrown.errors : [thrown.cause];
+  const shown = causes.filter((cause) => cause !== undefined).slice(0, depth);
+  return [String(thrown), ...shown.map((cause) => summaryOf(cause, depth - 1))].join("; caused by ");
+}
+
+function jsonOf(thrown: object | null): string {
+  const seen = new Set<unknown>();
+  return JSON.stringify(thrown, (_, value: unknown) => {
+    if (typeof value === "bigint" || value instanceof Error) return String(value);
+    if (seen.has(value)) return "[repeated]";
+    if (typeof value === "object" && value !== null) seen.add(value);
+    return value;
+  });
+}

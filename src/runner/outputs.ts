@@ -1,0 +1,107 @@
+import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
+import { jsonTextOf } from "../client/json-text.ts";
+import type { Output } from "../core/handlers/state.ts";
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../core/log/limits.ts";
+import { encodeRecords, type LogRecord, recordBytes } from "../core/log/records.ts";
+import { blanksEnd, isHeaders, JSON_DEPTH_MAX, none, valueEnd } from "../protocol/http/json-scanner.ts";
+import { isLogName } from "../protocol/http/log-name.ts";
+import { NonRetryableError } from "./errors.ts";
+
+/** The most logs that one call of a handler's function may emit to. */
+export const EMIT_LOGS_MAX = 100;
+
+/** An invocation ends once its outputs take this many bytes. With one more call's, they fit into an entry. */
+const enoughBytes = 262_144;
+
+const utf8 = new TextEncoder();
+
+/** Emitted records, by their logs. */
+export class Outputs {
+  readonly #records = new Map<string, LogRecord[]>();
+  #count = 0;
+  #bytes = 0;
+  /** At least the bytes that the records take beside their values when they are stored. */
+  #framingBytes = 0;
+
+  /** Adds a copy of a record. Throws `NonRetryableError` for a bad one, and for too much output. */
+  add(log: string, input: RecordInput): void {
+    if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not the name of a log`);
+    const record = toRecord(input as Partial<ClientRecord>);
+    if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
+    if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
+    if (this.#records.size === EMIT_LOGS_MAX && !this.#records.has(log))
+      throw tooMuch(`records for ${EMIT_LOGS_MAX} logs`);
+    this.#push(log, record);
+  }
+
+  /** Takes over what a successful call has emitted. */
+  addAll(other: Outputs): void {
+    for (const [log, records] of other.#records) for (const record of records) this.#push(log, record);
+  }
+
+  #push(log: string, record: LogRecord): void {
+    const records = this.#records.get(log) ?? [];
+    records.push(record);
+    this.#records.set(log, records);
+    this.#count += 1;
+    this.#bytes += recordBytes(record);
+    this.#framingBytes += 9 + 10 * record.headers.length;
+  }
+
+  get isEnough(): boolean {
+    return this.#bytes + this.#framingBytes >= enoughBytes || this.#records.size >= EMIT_LOGS_MAX;
+  }
+
+  /** The records as few batches, each within the limits of an append. */
+  toBatches(): Output[] {
+    return [...this.#records].flatMap(([log, records]) =>
+      Array.from(batchesOf(records), (batch) => ({
+        log,
+        count: batch.length,
+        records: encodeRecords(batch),
+        isJson: batch.every(({ format }) => format === "json"),
+      })),
+    );
+  }
+}
+
+function* batchesOf(records: readonly LogRecord[]): Iterable<LogRecord[]> {
+  let batch: LogRecord[] = [];
+  let bytes = 0;
+  for (const record of records) {
+    const size = recordBytes(record);
+    if (batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(record);
+    bytes += size;
+  }
+  yield batch;
+}
+
+/** Takes what an append over HTTP takes. Readers get the text of a JSON value unchecked. */
+function toRecord(input: Partial<ClientRecord>): LogRecord {
+  const { data, bytes, headers: named = {} } = input;
+  const json = jsonTextOf(input);
+  if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
+    throw invalid("a record needs exactly one of json, data and bytes");
+  if (!isHeaders(named)) throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
+  const headers = Object.entries(named);
+  if (bytes instanceof Uint8Array) return { format: "binary", headers, value: new Uint8Array(bytes) };
+  const text = json ?? data;
+  if (typeof text !== "string" || !text.isWellFormed())
+    throw invalid("data must be a well-formed string, and bytes a Uint8Array");
+  const value = utf8.encode(text);
+  if (json === undefined) return { format: "text", headers, value };
+  const start = blanksEnd(value, 0);
+  const end = valueEnd(value, start, JSON_DEPTH_MAX);
+  if (end === none || blanksEnd(value, end) < value.length)
+    throw invalid(`json must be well-formed, and at most ${JSON_DEPTH_MAX} levels deep`);
+  return { format: "json", headers, value: value.subarray(start, end) };
+}
+
+export const invalid = (rule: string): NonRetryableError => new NonRetryableError(`Can't emit: ${rule}.`);
+
+const tooMuch = (limit: string) => invalid(`one call of a handler may emit at most ${limit}`);

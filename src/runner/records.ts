@@ -1,0 +1,64 @@
+import { hmac } from "@noble/hashes/hmac.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { withJsonText } from "../client/json-text.ts";
+import type { Invocation } from "../core/handlers/invocation.ts";
+import { decodeRecords } from "../core/log/records.ts";
+import type { HandlerRecord } from "./definition.ts";
+import { NonRetryableError } from "./errors.ts";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+
+/** The records of an invocation, each decoded when it is asked for. */
+export function* recordsOf({ batches, log, secret }: Invocation): Generator<HandlerRecord> {
+  for (const { start, timestamp, records } of batches)
+    for (const [at, { format, headers, value }] of decodeRecords(records).entries()) {
+      const seq = start + at;
+      const record = {
+        // Many handlers never look at the id, which costs more than the rest of the record.
+        get id() {
+          return idOf(secret, `${log} ${seq} ${timestamp}`);
+        },
+        seq,
+        timestamp,
+        headers: Object.fromEntries(headers),
+        json: undefined as unknown,
+      };
+      if (format === "binary") yield Object.assign(record, { bytes: new Uint8Array(value) });
+      else if (format === "text") yield Object.assign(record, { data: decoder.decode(value) });
+      else {
+        const text = decoder.decode(value);
+        record.json = JSON.parse(text);
+        yield withJsonText(record, () => text);
+      }
+    }
+}
+
+/**
+ * An id is keyed (RFC 2104). Otherwise a user could compute it, and append with it before the handler does.
+ * The timestamp tells records apart whose position was used again, as after the restore of an older backup.
+ */
+function idOf(secret: string, record: string): string {
+  return bytesToHex(hmac(sha256, encoder.encode(secret), encoder.encode(record)).subarray(0, 16));
+}
+
+/** Replaces a record's value by the schema's output. Throws `NonRetryableError` if it does not fit. */
+export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
+  const result = await schema["~standard"].validate(record.json);
+  if (result.issues !== undefined) {
+    const issues = result.issues.map(describeIssue).join("; ");
+    const hint = record.json === undefined ? " It was not appended as JSON." : "";
+    const error = new NonRetryableError(`The record does not fit the schema: ${issues}.${hint}`);
+    // No code of the user is on this stack.
+    error.stack = String(error);
+    throw error;
+  }
+  Object.assign(record, { json: result.value });
+}
+
+function describeIssue({ path = [], message }: StandardSchemaV1.Issue): string {
+  const field = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
+  return field === "" ? message : `${field}: ${message}`;
+}
