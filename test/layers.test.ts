@@ -8,7 +8,7 @@ const places: Readonly<Record<string, readonly string[]>> = {
   protocol: ["core"],
   routing: ["core", "protocol"],
   node: ["core", "protocol", "routing"],
-  runner: ["core", "protocol", "routing"],
+  runner: ["core", "protocol", "client"],
   worker: ["core", "protocol", "routing", "client"],
   client: ["core", "protocol"],
   dashboard: ["core", "protocol", "client"],

@@ -2,6 +2,8 @@ import { DurableObject } from "cloudflare:workers";
 import type { Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import type { NodeVars } from "../protocol/platform/node-options.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { definitions } from "./handle.ts";
 import { Runner } from "./runner.ts";
@@ -10,7 +12,7 @@ import { Runner } from "./runner.ts";
  * The Durable Object in which one handler runs for one node. It has no storage and no alarm. It exists so
  * that the handler has connections and subrequests of its own, and never runs inside a node.
  */
-export class TimberlineRunner extends DurableObject<{ readonly PLAN?: string }> {
+export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "PLAN">> {
   readonly #runner = new Runner({
     env: this.env,
     // An invocation may fetch 50 times on the free plan, and 10,000 times on the paid one.

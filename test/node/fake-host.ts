@@ -7,6 +7,7 @@ import type { Ballast } from "../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
+import { noHandlers } from "./no-handlers.ts";
 import { UnsyncedDatabase } from "./storage/unsynced-database.ts";
 
 interface Timer {
@@ -20,6 +21,7 @@ export class FakeHost implements Host {
   readonly storage = new SqliteStorage(this.database);
   ballast: Ballast | null = null;
   archive: ObjectStore | null = null;
+  handlers = noHandlers;
   readonly trace = null;
   readonly sent: Message[] = [];
   readonly forwarded: Request[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
+import { countOutage, outages } from "../../src/protocol/handlers/outages.ts";
 import { Problem, problemResponse } from "../../src/protocol/http/problem.ts";
-import { countOutage, outages } from "../../src/worker/outages.ts";
 
 test.each([
   ["no-leader", 1],

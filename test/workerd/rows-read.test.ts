@@ -10,6 +10,7 @@ import { Ballast } from "../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
+import { noHandlers } from "../node/no-handlers.ts";
 import { appendTo } from "../node/storage/fixture.ts";
 import { inObject } from "./bare.ts";
 
@@ -47,6 +48,7 @@ class Metered {
         updateBootstrapRecord: nothing,
         wakeAt: nothing,
         trace: null,
+        handlers: noHandlers,
       },
       storage: new SqliteStorage(this.#disk),
       ballast: new Ballast(this.#disk.sql, false),

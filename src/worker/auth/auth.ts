@@ -8,7 +8,6 @@ import {
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
-import { DEAD_LETTERS, declarations } from "../../protocol/handlers/declarations.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
@@ -37,20 +36,10 @@ export async function authorize(
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
-  assertApartFromDeadLetters(grant);
   if (c.get("tenant") === undefined) await c.get("admit")?.(c, grant.prefix);
   c.set("tenant", grant.prefix);
   c.set("limits", grant.limits);
   return grant;
-}
-
-/** Dead letters hold records of all tenants. Nobody may get them by choosing `dead-letters` as a user name. */
-function assertApartFromDeadLetters({ prefix }: Grant): void {
-  if (prefix === "" || declarations.length === 0 || !DEAD_LETTERS.startsWith(prefix)) return;
-  throw new Problem(
-    "forbidden",
-    `The prefix "${prefix}" is reserved: it covers the logs in ${DEAD_LETTERS}.`,
-  );
 }
 
 async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | null): Promise<Grant> {

@@ -5,6 +5,7 @@ import { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { Alarm as NodeAlarm } from "../../../src/protocol/platform/alarm.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { noHandlers } from "../../node/no-handlers.ts";
 import { Finding } from "../checks/finding.ts";
 import { Alarm } from "./alarm.ts";
 import type { BaseDisk } from "./base-disk.ts";
@@ -23,6 +24,7 @@ export type Input = (node: Node) => void;
  * event after the node was lost makes a new one from storage. Each simulator adds its calls and its checks.
  */
 export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
+  handlers = noHandlers;
   readonly ballast = null;
   readonly name: string;
   readonly disk: Disk;

@@ -1,6 +1,5 @@
 import { sign } from "hono/jwt";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type Declaration, declarations } from "../../../src/protocol/handlers/declarations.ts";
+import { describe, expect, test, vi } from "vitest";
 import { CLOCK_TOLERANCE_S } from "../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 
@@ -237,15 +236,4 @@ describe("a signed token", () => {
     const unsigned = as(await sign(claims(), "undefined", "HS256"));
     expect(await api.send("GET", "/v1/logs", { headers: unsigned })).toMatchObject(refused);
   });
-});
-
-test("with handlers, no tenant's prefix covers the dead letters of all tenants", async () => {
-  const api = await withLogs();
-  const list = async (prefix: string) =>
-    (await api.send("GET", `/v1/logs?prefix=${prefix}`, { headers: await bearer({ prefix }) })).status;
-  expect(await list("d")).toBe(200);
-  declarations.push({ name: "invoicing", pattern: "**" } as Declaration);
-  onTestFinished(() => void declarations.pop());
-  for (const prefix of ["d", "dead-letters", "dead-letters/"]) expect(await list(prefix), prefix).toBe(403);
-  for (const prefix of ["", "d/", "dead-letters/invoicing"]) expect(await list(prefix), prefix).toBe(200);
 });
