@@ -1,4 +1,4 @@
-import { client, handle } from "../../../src/index.ts";
+import { handle, NonRetryableError } from "../../../src/index.ts";
 
 export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
@@ -8,10 +8,7 @@ interface Order {
 }
 
 // The shop's handler. It writes an invoice for each order.
-handle<Order>("invoicing", { logs: "orders", maxRetries: 0 }, async ({ records }) => {
-  const invoices = records.map(({ json: { order, cents } }) => {
-    if (cents === undefined) throw new Error(`Order ${order} has no price`);
-    return { json: { order, cents } };
-  });
-  await client.log("invoices").append(invoices);
+handle<Order>("invoicing", { logs: "orders" }, ({ json: { order, cents } }, { emit }) => {
+  if (cents === undefined) throw new NonRetryableError(`Order ${order} has no price`);
+  emit("invoices", { json: { order, cents } });
 });

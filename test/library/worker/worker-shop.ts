@@ -1,16 +1,15 @@
 import { Hono } from "hono";
 import * as z from "zod";
-import { client, type HandlerOptions, handle, timberline } from "../../../src/index.ts";
+import { client, type HandlerContext, type HandlerOptions, handle, timberline } from "../../../src/index.ts";
 
 export { TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
 const options = { logs: "orders/*", schema: z.object({ price: z.number() }), maxRetries: 0, retryDelay: 10 };
 
-handle("invoicing", options, async ({ records }, env: { CURRENCY: string }) => {
-  for (const { json, id } of records) {
-    await client.log("invoices").append({ json: `${json.price} ${env.CURRENCY}` }, { id });
-    await client.log("calls").append({ json: json.price });
-  }
+handle("invoicing", options, async ({ json }, { emit, env }: HandlerContext<{ CURRENCY: string }>) => {
+  emit("invoices", { json: `${json.price} ${env.CURRENCY}` });
+  // This append has no id, so it shows each call, also in a replay.
+  await client.log("calls").append({ json: json.price });
 });
 
 export default new Hono()
