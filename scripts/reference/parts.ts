@@ -10,6 +10,7 @@ const parts: Readonly<Record<string, () => string>> = {
   commands: () => ofCommandLine("commands"),
   "global-options": () => ofCommandLine("options"),
   "http-clusters": () => operations("cluster"),
+  "http-handlers": () => operations("handlers"),
   "http-consumers": () => operations("consumers"),
   "http-logs": () => operations("logs"),
   "http-records": () => operations("records"),

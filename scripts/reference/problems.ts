@@ -20,7 +20,7 @@ export function problems(): string {
       "Of any request",
       names.filter((name) => !(name in chapters)),
     ),
-    chapter("Of logs and consumers", Object.keys(logProblems)),
+    chapter("Of logs, consumers and handlers", Object.keys(logProblems)),
     chapter("Of the cluster", Object.keys(clusterProblems)),
     chapter("Of WebSockets", Object.keys(sessionProblems)),
   ].join("\n\n");

@@ -1,3 +1,5 @@
+import type { HandlerSummary } from "./handler-state.ts";
+
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {
   /** The cluster's name: the variable `CLUSTER` of its Worker. */
@@ -41,6 +43,8 @@ export interface ClusterStatus {
   readonly members: readonly ClusterMember[];
   /** Only with several shards, and if no shard was named: a summary of each shard. */
   readonly shards?: readonly ShardSummary[] | undefined;
+  /** Only if there are handlers: how far each is, in the shards that this status covers. */
+  readonly handlers?: readonly HandlerSummary[] | undefined;
 }
 
 /** One of the shards of a cluster. Each shard has its own leader and its own nodes. */

@@ -33,14 +33,8 @@ export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
-export type {
-  DeadLetter,
-  Handler,
-  HandlerError,
-  HandlerLog,
-  HandlerState,
-  ReplayOptions,
-} from "./handler.ts";
+export type { DeadLetter, DeadLetterOptions, Handler, ReplayCount, ReplayOptions } from "./handler.ts";
+export type { HandlerError, HandlerLog, HandlerState, HandlerSummary } from "./handler-state.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";

@@ -3,7 +3,8 @@ import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import { fromBase64Url } from "./codec.ts";
 import { Connection, type Query } from "./connection.ts";
-import { Handler, type HandlerState } from "./handler.ts";
+import { Handler } from "./handler.ts";
+import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
@@ -88,17 +89,12 @@ export class Timberline {
   }
 
   /**
-   * The handlers that the Worker declares. It needs a token for all logs.
-   * @param options `log`: only the handlers of this log, with their lag, status and last error in this log alone
+   * All handlers, also removed ones whose state is left. It needs a token for all logs, and wakes no shard.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
-  async handlers({
-    log,
-    signal,
-  }: Signalled & { readonly log?: string } = {}): Promise<readonly HandlerState[]> {
+  async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
     type List = { readonly handlers: readonly HandlerState[] };
-    const call = { query: { log }, signal };
-    return (await this.#connection.ask<List>("GET", "handlers", call)).handlers;
+    return (await this.#connection.ask<List>("GET", "handlers", { signal })).handlers;
   }
 
   /**

@@ -1,4 +1,5 @@
-import type { Handler, HandlerState } from "../client/handler.ts";
+import type { Handler } from "../client/handler.ts";
+import type { HandlerState } from "../client/handler-state.ts";
 import { count, visibleLines } from "../client/wording/text.ts";
 import { useQuery } from "./hooks.ts";
 import { LogLink } from "./logs/names.tsx";

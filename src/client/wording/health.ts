@@ -5,6 +5,7 @@ import type {
   MemberReplacement,
   ShardSummary,
 } from "../cluster-status.ts";
+import { handlerTroubleText } from "./handlers.ts";
 import { overloadText, stuckText } from "./splits.ts";
 import { count, listOf, nodeName, percent, visible } from "./text.ts";
 
@@ -55,10 +56,17 @@ export function healthOf(status: ClusterStatus, elections = 0): Health {
   const ofNodes = worstIn(status, (shard, subject) =>
     troubleOf(shard, subject, shard.id === shown ? elections : 0),
   );
-  const { level, text } = ofNodes ?? well(wellText(status));
+  const ofHandlers = handlerTroubleText(status.handlers ?? []);
+  const { level, text } = verdictOf(ofNodes, ofHandlers) ?? well(wellText(status));
   const members = shardsIn(status).flatMap((shard) => shard.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
+}
+
+/** A lasting warning about nodes must not hide one about handlers. An outage explains it, though. */
+function verdictOf(ofNodes: Health | null, ofHandlers: string | null): Health | null {
+  if (ofHandlers === null || ofNodes?.level === "down") return ofNodes;
+  return warning(ofNodes === null ? `It serves, but ${ofHandlers}` : `${ofNodes.text} Also, ${ofHandlers}`);
 }
 
 /** The shards that a status reports on: all shards, or the only one that it shows. */

@@ -33,6 +33,24 @@ export const logProblems = {
     description:
       "The log has no consumer of this name: PUT /v1/logs/{log}/consumers/{name} creates one. Nothing was written.",
   },
+  "handler-not-found": {
+    status: 404,
+    title: "There is no such handler",
+    description:
+      "The Worker's code declares no handler of this name: GET /v1/handlers lists them. A removed handler can't replay or retry. Nothing was written.",
+  },
+  "dead-letter-not-found": {
+    status: 404,
+    title: "There is no such dead letter",
+    description:
+      "The record has no open dead letter. Maybe a retry has succeeded, or the letter was dismissed. Nothing was written.",
+  },
+  "handler-in-use": {
+    status: 409,
+    title: "The handler is still in the code",
+    description:
+      "Only the state of a removed handler can be deleted. Deploy the Worker without the handler first. To handle records again, use a replay. Nothing was written.",
+  },
   "log-exists": {
     status: 409,
     title: "The log exists with other settings",
@@ -375,7 +393,7 @@ export const problemTable = {
     status: 409,
     title: "Something newer happened first",
     description:
-      "The request was on its way for unusually long, and meanwhile its log or consumer was created, deleted or changed, or its producer began at 0. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
+      "The request was on its way for unusually long, and meanwhile its log, consumer or handler was created, deleted or changed, or its producer began at 0. So the request may not have been meant for what is there now. Nothing was written. Check the current state, and send the request again if you still want it.",
   },
   "outcome-unknown": {
     status: 503,

@@ -14,6 +14,7 @@ import type { AppEnv } from "../http/request-context.ts";
 import { logRequests } from "../http/request-log.ts";
 
 const log = "/v1/logs/{log}";
+const handler = "/v1/handlers/{handler}";
 const cluster = "/v1/cluster";
 
 /** The routes, in the order of the document. */
@@ -42,6 +43,22 @@ const modules = [
     getConsumer: `get ${log}/consumers/{consumer}`,
     listConsumers: `get ${log}/consumers`,
     deleteConsumer: `delete ${log}/consumers/{consumer}`,
+  }),
+  routesIn(() => import("./handlers/state.ts"), "handlers", {
+    listHandlers: "get /v1/handlers",
+    getHandler: `get ${handler}`,
+  }),
+  routesIn(() => import("./handlers/control.ts"), "handlers", {
+    pauseHandler: `post ${handler}/pause`,
+    resumeHandler: `post ${handler}/resume`,
+    countReplay: `get ${handler}/replay`,
+    replayHandler: `post ${handler}/replay`,
+    deleteHandler: `delete ${handler}`,
+  }),
+  routesIn(() => import("./handlers/dead-letters.ts"), "handlers", {
+    listDeadLetters: `get ${handler}/dead-letters`,
+    retryDeadLetters: `post ${handler}/dead-letters/retry`,
+    dismissDeadLetters: `post ${handler}/dead-letters/dismiss`,
   }),
   routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${cluster}` }),
   routesIn(() => import("./cluster/leadership.ts"), "cluster", {

@@ -181,8 +181,7 @@ export const listConsumers = route({
   query: z.strictObject({ ...consistencyQuery, ...listQuery("consumers", consumerName) }),
   responses: { 200: json("Consumers, in the order of their names.", consumersOutput) },
   async handle({ c, params, query: { limit, cursor, ...options }, context }) {
-    // The cursors of handlers sort before "/", and all other consumers after it.
-    const after = consumerKey(cursor ?? "/");
+    const after = cursor === undefined ? null : consumerKey(cursor);
     // One extra consumer shows whether a next page exists.
     const asked = { prefix: CONSUMER_PREFIX, after, limit: limit + 1 };
     const entries = await consumerEntries(await context(), params.log, asked, options);

@@ -1,26 +1,41 @@
-import type { HandlerError, HandlerState } from "../../../client/handler.ts";
-import { time, visible } from "../../../client/wording/text.ts";
-import { argument, command, commandSet, instant, option, whole, yes } from "../command.ts";
+import { toBase64 } from "../../../client/codec.ts";
+import type { DeadLetter, DeadLetterOptions } from "../../../client/handler.ts";
+import type { HandlerError, HandlerState } from "../../../client/handler-state.ts";
+import { jsonTextOf } from "../../../client/json-text.ts";
+import { errorSummary, letterRange, replaySize } from "../../../client/wording/handlers.ts";
+import { count, distance, span, time, visible, visibleLines } from "../../../client/wording/text.ts";
+import { argument, command, commandSet, globalOptions, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
-import { Failure, misuse } from "../failure.ts";
-import { answer, confirm, pairs, table } from "../output.ts";
+import { misuse } from "../failure.ts";
+import { answer, confirm, pairs, table, write } from "../output.ts";
 
 const name = argument("<name>", "the name of the handler");
+const log = option("--log <LOG>", "only this log");
 
+/** The options that select dead letters. */
+const selection = {
+  log,
+  seq: option("--seq <N>", "with --log: only the letter of this record", whole()),
+  all: option("--all", "the letters of all logs"),
+};
+
+// `answer` hides the line ends in its value. So the texts below take an error's lines from the original.
 export const handlers = commandSet("Show and control the functions that your Worker runs for new records.", {
   ls: command({
-    about: "List the handlers, with their lag and last error.",
-    run: async () => answer(await connect().timberline.handlers(), listText),
+    about: "List the handlers, with their lag, dead letters and last error.",
+    async run() {
+      const all = await connect().timberline.handlers();
+      await answer(all, () => listText(all));
+    },
   }),
 
   get: command({
-    about: "Show a handler, and the logs in which it is furthest behind.",
+    about: "Show a handler, the logs in which it is furthest behind, and the stack of its last error.",
     example: "invoicing",
     takes: { name },
     async run({ name }) {
-      const found = (await connect().timberline.handlers()).find((one) => one.name === name);
-      if (found === undefined) throw new Failure(`The Worker declares no handler ${name}.`);
-      await answer(found, stateText);
+      const state = await connect().timberline.handler(name).get();
+      await answer(state, () => stateText(state));
     },
   }),
 
@@ -49,23 +64,90 @@ export const handlers = commandSet("Show and control the functions that your Wor
     example: "invoicing --log orders/eu --from 1000",
     takes: {
       name,
-      log: option("--log <LOG>", "only this log"),
+      log,
       from: option(
         "--from <POSITION>",
         "earliest (default), time:2026-01-31T08:00Z, or with --log a sequence number",
         start,
       ),
+      emit: option("--emit", "let the repeated records emit their outputs again"),
       yes,
     },
-    async run({ name, log, from, yes }) {
+    async run({ name, log, from, emit, yes }) {
       if (typeof from === "number" && log === undefined) throw misuse("A sequence number needs --log.");
-      const what = `${name} in ${log ?? "all its logs"}`;
-      await confirm(`This moves ${what}. It runs for each record from there on, also a second time.`, yes);
-      await connect().timberline.handler(name).replay({ log, from });
-      await answer({ name, moved: true }, () => `Moved ${what}.`);
+      const handler = connect().timberline.handler(name);
+      const where = log ?? "all its logs";
+      if (!yes) {
+        const size = await handler.replay({ log, from, dryRun: true });
+        const maySkip = size.records === 0 && log !== undefined && (from ?? "earliest") !== "earliest";
+        const outputs = emit ? "They emit their outputs again." : "They emit nothing.";
+        const effect = maySkip ? "Unhandled records before that position are skipped." : outputs;
+        await confirm(`${name} will repeat ${replaySize(size)} of ${where}. ${effect}`, yes);
+      }
+      const size = await handler.replay({ log, from, emit });
+      await answer({ name, ...size }, () => `Moved ${name}: it repeats ${replaySize(size)} of ${where}.`);
+    },
+  }),
+
+  "dead-letters": command({
+    about: "List the records that a handler has given up. --json adds each record and its error's stack.",
+    example: "invoicing",
+    takes: { name, log },
+    async run({ name, log }) {
+      const letters = await Array.fromAsync(connect().timberline.handler(name).deadLetters({ log }));
+      if (globalOptions.json) for (const letter of letters) await write(`${visible(letterJson(letter))}\n`);
+      else await write(`${lettersText(letters)}\n`);
+    },
+  }),
+
+  retry: command({
+    about: "Call a handler again for the records of dead letters. A success closes the letter.",
+    example: "invoicing --log orders --seq 7",
+    takes: { name, ...selection },
+    async run({ name, ...given }) {
+      const options = selected(given);
+      const retried = await connect().timberline.handler(name).retryDeadLetters(options);
+      const text = `${name} will retry ${count(retried.count, "dead letter")}. A letter that fails stays open.`;
+      await answer({ name, ...retried }, () => text);
+    },
+  }),
+
+  dismiss: command({
+    about: "Close dead letters without handling their records.",
+    example: "invoicing --log orders --seq 7",
+    takes: { name, ...selection, yes },
+    async run({ name, yes, ...given }) {
+      const { log, seq } = selected(given);
+      const which = seq === undefined ? "all dead letters" : `the dead letter for record ${seq}`;
+      await confirm(`This closes ${which} of ${name} in ${log ?? "all its logs"}, without a retry.`, yes);
+      const closed = await connect().timberline.handler(name).dismissDeadLetters({ log, seq });
+      await answer({ name, ...closed }, () => `Dismissed ${count(closed.count, "dead letter")}.`);
+    },
+  }),
+
+  rm: command({
+    about: "Delete the positions and dead letters of a handler that is no longer in the code.",
+    example: "old-invoicing",
+    takes: { name, yes },
+    async run({ name, yes }) {
+      const handler = connect().timberline.handler(name);
+      const { deadLetters } = await handler.get();
+      await confirm(`This deletes the positions of ${name}, and ${count(deadLetters, "dead letter")}.`, yes);
+      await handler.delete();
+      await answer({ name, deleted: true }, () => `Deleted the state of ${name}.`);
     },
   }),
 });
+
+function selected({
+  log,
+  seq,
+  all,
+}: DeadLetterOptions & { readonly all?: true | undefined }): DeadLetterOptions {
+  if (seq !== undefined && log === undefined) throw misuse("--seq needs --log.");
+  if ((log === undefined) === (all === undefined)) throw misuse("Give either --log or --all.");
+  return { log, seq };
+}
 
 function start(text: string): "earliest" | Date | number {
   if (text === "earliest") return text;
@@ -73,35 +155,73 @@ function start(text: string): "earliest" | Date | number {
 }
 
 const errorText = (error: HandlerError | null): string =>
-  error === null ? "" : visible(`${time(error.at)}, record ${error.seq} of ${error.log}: ${error.message}`);
+  error === null ? "" : `record ${error.seq} of ${error.log}: ${errorSummary(error.message)}`;
 
-const lagOf = ({ lag, logsComplete }: HandlerState): string => `${lag}${logsComplete ? "" : " or more"}`;
+const lagOf = ({ lag, complete }: HandlerState): string => `${lag}${complete ? "" : " or more"}`;
 
-const patternOf = ({ pattern, logs, logsComplete }: HandlerState): string =>
-  logs.length === 0 && logsComplete ? `${pattern} (no log matches yet)` : pattern;
+const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
 
 function listText(all: readonly HandlerState[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
   const rows = all.map((one) => [
     one.name,
-    patternOf(one),
+    one.pattern ?? "",
     one.status,
     lagOf(one),
+    ageText(one.lagAgeMs),
     one.deadLetters,
     errorText(one.lastError),
   ]);
-  return table(["handler", "logs", "state", "lag", "dead letters", "last error"], rows);
+  return table(["handler", "logs", "state", "lag", "lag age", "dead letters", "last error"], rows);
 }
 
 function stateText(state: HandlerState): string {
-  const { name, status, deadLetters, deadLetterLog, logs } = state;
-  const facts = {
+  const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = state;
+  const facts = pairs({
     handler: name,
-    logs: patternOf(state),
+    logs: pattern,
     state: status,
     lag: lagOf(state),
-    "dead letters": `${deadLetters} in ${deadLetterLog}`,
-  };
-  const rows = logs.map((log) => [log.name, log.status, log.position, log.lag, errorText(log.lastError)]);
-  return `${pairs(facts)}\n\n${table(["log", "state", "position", "lag", "last error"], rows)}`;
+    "lag age": ageText(lagAgeMs),
+    "failing logs": failingLogs,
+    "stopped logs": stoppedLogs,
+    "dead letters": String(deadLetters),
+  });
+  const rows = logs.map((log) => [
+    log.name,
+    log.status,
+    log.position,
+    log.lag,
+    ageText(log.lagAgeMs),
+    errorSummary(log.lastError?.message ?? ""),
+  ]);
+  const work = rows.length > 0 && table(["log", "state", "position", "lag", "lag age", "last error"], rows);
+  return [facts, work, lastError && stackText(lastError)].filter(Boolean).join("\n\n");
+}
+
+function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
+  const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${distance(retryAt)}`;
+  return `Record ${seq} of ${log} failed at ${time(at)}. ${next}.\n${visibleLines(message)}`;
+}
+
+function lettersText(letters: readonly DeadLetter[]): string {
+  if (letters.length === 0) return "There are no dead letters.";
+  const rows = letters.map((letter) => [
+    letter.log,
+    letterRange(letter),
+    distance(letter.failedAt),
+    letter.attempts,
+    errorSummary(letter.error),
+  ]);
+  return table(["log", "record", "failed", "attempts", "error"], rows);
+}
+
+/** One line. The record is as in the HTTP API, and its JSON is the text that was appended. */
+function letterJson({ record, ...letter }: DeadLetter): string {
+  if (record === null) return JSON.stringify({ ...letter, record });
+  const { seq, timestamp, headers, data, bytes } = record;
+  const copy = { seq, timestamp, headers, data, base64: bytes && toBase64(bytes) };
+  const line = JSON.stringify({ ...letter, record: copy });
+  const json = jsonTextOf(record)?.replace(/[\t\r\n]/g, " ");
+  return json === undefined ? line : `${line.slice(0, -"}}".length)},"json":${json}}}`;
 }

@@ -4,6 +4,7 @@ import { Problem } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
+import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { type Shard, shardsOf } from "../../../routing/shard.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 
@@ -17,6 +18,11 @@ export interface ShardReport {
 const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, ms. */
 const answerMs = 1_000;
+
+/** Waits only briefly for a minority of the nodes. An operator asks most often while a region hangs. */
+export function withGrace(ctx: RequestContext): RequestContext {
+  return { ...ctx, call: { ...ctx.call, graceMs: 1.5 * hedgeMsOf(ctx.call.env) } };
+}
 
 /** Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls `heard`. */
 function askMembers(

@@ -7,11 +7,11 @@ import { accountLimits, describeLimit } from "../../../protocol/transport/accoun
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import type { RequestContext } from "../../../routing/context.ts";
-import { hedgeMsOf } from "../../../routing/hedging.ts";
 import { jurisdictionOf } from "../../../routing/jurisdiction.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { reachShard, type ShardReport, statusOfCluster, statusOfShard } from "./cluster-status.ts";
+import { handlerSummary, handlersIn } from "../handlers/state.ts";
+import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
 
@@ -22,9 +22,7 @@ type StatusOutput = z.infer<typeof statusOutput>;
  * `cluster-not-found`.
  */
 async function statusOf(given: RequestContext, id: string | undefined): Promise<StatusOutput> {
-  // An operator asks most often while a region hangs.
-  const graceMs = 1.5 * hedgeMsOf(given.call.env);
-  const ctx = { ...given, call: { ...given.call, graceMs } };
+  const ctx = withGrace(given);
   const { api, call, shard } = ctx;
   const reports = await (id === undefined ? statusOfCluster(ctx) : reportOfOne(ctx, id));
   const [shown] = reports;
@@ -34,6 +32,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
+  const handlers = handlersIn(reports).map(({ logs: _, ...summary }) => summary);
   return {
     name: shard.name,
     ...(jurisdiction && { jurisdiction }),
@@ -45,6 +44,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
     configuration,
     members,
     ...(reports.length > 1 && { shards: reports.map(summaryOf) }),
+    ...(handlers.length > 0 && { handlers }),
   };
 }
 
@@ -340,6 +340,10 @@ export const statusOutput = z
       .array(shardOutput)
       .optional()
       .describe("Only with several shards, and if the request names none: a summary of each shard."),
+    handlers: z
+      .array(handlerSummary)
+      .optional()
+      .describe("Only if there are handlers: how far each is, in the shards that this status covers."),
   })
   .openapi("ClusterStatus", {
     example: {

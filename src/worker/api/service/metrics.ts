@@ -10,6 +10,8 @@ import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts"
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, memberStates } from "../cluster/status.ts";
 import { type Usage, usageOf } from "../cluster/tenants.ts";
+import { handlerMetrics } from "../handlers/metrics.ts";
+import { handlersIn } from "../handlers/state.ts";
 import { exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for consumers and tenants once the members have answered, ms. */
@@ -72,6 +74,10 @@ export const metrics = route({
     ]);
     const whole = { cluster: cluster.name };
     const others = [
+      exposition("timberline_handler_", handlerMetrics, handlersIn(reports), ({ name }) => ({
+        ...whole,
+        handler: name,
+      })),
       exposition(
         "timberline_consumer_",
         consumerMetrics,

@@ -1,0 +1,179 @@
+import type { Replay } from "../../../core/handlers/state.ts";
+import { firstSlotOf } from "../../../core/log/slot.ts";
+import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { leftMs, type RequestContext } from "../../../routing/context.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
+import { shardsKnown } from "../cluster/cluster-status.ts";
+import {
+  changeEachShard,
+  countInLog,
+  describeHandler,
+  handlerInUse,
+  handlerNotFound,
+  handlerParams,
+  inquire,
+  nullIfUnknown,
+  send,
+} from "./operations.ts";
+
+const switchRoute = (kind: "pause" | "resume", summary: string, description: string) =>
+  route({
+    summary,
+    description,
+    allows: "admin",
+    problems: ["handler-not-found", "overtaken"],
+    params: handlerParams,
+    responses: { 204: { description: "All shards have taken the change." } },
+    async handle({ c, params: { handler }, context }) {
+      const ctx = await context();
+      const { at, isDeclared } = await describeHandler(ctx, handler);
+      await changeEachShard(ctx, (shard) => {
+        const sending = send(shard, handler, { kind, at });
+        return isDeclared ? sending : sending.catch(nullIfUnknown);
+      });
+      return c.body(null, 204);
+    },
+  });
+
+/** `POST /v1/handlers/{handler}/pause`. */
+export const pauseHandler = switchRoute(
+  "pause",
+  "Pause a handler",
+  "The handler gets no more records. Calls in flight finish, and their outputs are delivered.",
+);
+
+/** `POST /v1/handlers/{handler}/resume`. */
+export const resumeHandler = switchRoute(
+  "resume",
+  "Resume a handler",
+  "Ends a pause, and tries failing and stopped logs again at once.",
+);
+
+/** Which records a replay repeats. `natural` is the type of a number in a query, or in a body. */
+const rangeFields = (natural: z.ZodType<number>) => ({
+  log: logName.optional().openapi({
+    description: "Only this log. It may also move forward, to skip records. Without it, logs only move back.",
+  }),
+  seq: natural.optional().describe("Only with `log`: begin at this sequence number."),
+  timestamp: natural
+    .optional()
+    .describe("Begin at this time, ms since the epoch. The default is the earliest record."),
+});
+
+type Range = z.infer<z.ZodObject<ReturnType<typeof rangeFields>>>;
+
+const isRange = ({ log, seq, timestamp }: Range): boolean =>
+  seq === undefined || (log !== undefined && timestamp === undefined);
+const rangeRule = { path: ["seq"], message: "needs log, and can't be combined with timestamp" };
+
+const startOf = ({ seq, timestamp = 0 }: Range): Replay["from"] =>
+  seq === undefined ? { timestamp } : { seq };
+
+const replayInput = z
+  .strictObject({
+    ...rangeFields(z.int().min(0)),
+    emit: z.boolean().optional().describe("Whether the repeated records emit again. By default they don't."),
+  })
+  .refine(isRange, rangeRule)
+  .openapi("Replay", { example: { log: "orders", seq: 0 } });
+
+/** `POST /v1/handlers/{handler}/replay`. */
+export const replayHandler = route({
+  summary: "Give records to a handler again",
+  description:
+    "The records keep their ids. A paused handler stays paused. Each request starts a replay, so check the handler's state before you send one again.",
+  allows: "admin",
+  problems: ["handler-not-found", "log-not-found", "overtaken"],
+  params: handlerParams,
+  body: replayInput,
+  responses: { 204: { description: "The replay has begun." } },
+  async handle({ c, params: { handler }, body, context }) {
+    const ctx = await context();
+    const { log = null, emit: emits = false } = body;
+    const from = startOf(body);
+    const { at } = await describeHandler(ctx, handler);
+    if (log !== null) await countInLog(ctx, handler, log, from);
+    await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "replay", log, at, from, emits }));
+    return c.body(null, 204);
+  },
+});
+
+const countOutput = z
+  .object({
+    records: z.int().min(0).describe("How many records would be repeated in the logs of this page."),
+    cursor: cursorOutput,
+  })
+  .openapi("ReplayCount", { example: { records: 600, cursor: null } });
+
+/** Where a count goes on: a shard's first slot, and the last log that was counted there, if any. */
+const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
+
+/** The most steps of a count in one request. Each is a call to a leader, for some hundred logs. */
+const stepsMax = 20;
+
+/** `GET /v1/handlers/{handler}/replay`. */
+export const countReplay = route({
+  summary: "Count the records that a replay would repeat",
+  description: "Changes nothing. With many logs, the count comes in pages: add them up.",
+  allows: "read",
+  problems: ["handler-not-found", "log-not-found"],
+  params: handlerParams,
+  query: queryWith({
+    ...rangeFields(naturalParameter()),
+    cursor: listQuery("logs", countCursor).cursor,
+  }).refine(isRange, rangeRule),
+  responses: { 200: json("The count.", countOutput) },
+  async handle({ c, params: { handler }, query, context }) {
+    const ctx = await context();
+    if (!(await describeHandler(ctx, handler)).isDeclared) throw handlerNotFound(handler);
+    const from = startOf(query);
+    if (query.log === undefined) return c.json(await countPage(ctx, handler, from, query.cursor));
+    return c.json({ records: await countInLog(ctx, handler, query.log, from), cursor: null });
+  },
+});
+
+/** Counts shard by shard, for at most half of the request's time. */
+async function countPage(
+  ctx: RequestContext,
+  handler: string,
+  from: Replay["from"],
+  cursor = "0",
+): Promise<z.infer<typeof countOutput>> {
+  const spareMs = leftMs(ctx) / 2;
+  const [firstSlot, lastLog = null] = cursor.split(" ");
+  let slot = Number(firstSlot);
+  let after = lastLog;
+  let records = 0;
+  for (let step = 0; ; step += 1) {
+    const shard = shardsKnown(ctx).find(({ name }) => firstSlotOf(name) >= slot);
+    if (shard === undefined) return { records, cursor: null };
+    if (step === stepsMax || (step > 0 && leftMs(ctx) < spareMs))
+      return { records, cursor: cursorOf(after === null ? `${slot}` : `${slot} ${after}`) };
+    const count = await inquire({ ...ctx, shard }, handler, { kind: "count", log: null, from, after });
+    records += count.records;
+    after = count.next;
+    slot = firstSlotOf(shard.name) + (after === null ? 1 : 0);
+  }
+}
+
+const deletionOutput = z
+  .object({ done: z.boolean().describe("False: some state is left. Send the request again.") })
+  .openapi("HandlerDeletion", { example: { done: true } });
+
+/** `DELETE /v1/handlers/{handler}`. */
+export const deleteHandler = route({
+  summary: "Delete the state of a removed handler",
+  description: "Deletes the positions and dead letters of a handler that is no longer in the Worker's code.",
+  allows: "admin",
+  problems: ["handler-not-found", "handler-in-use"],
+  params: handlerParams,
+  responses: { 200: json("Some or all of the state is deleted.", deletionOutput) },
+  async handle({ c, params: { handler }, context }) {
+    const ctx = await context();
+    if ((await describeHandler(ctx, handler)).isDeclared) throw handlerInUse(handler);
+    const results = await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "delete" }));
+    return c.json({ done: results.every(({ isDone }) => isDone) });
+  },
+});

@@ -1,0 +1,187 @@
+import { type Letter, letterId, letterPrefix } from "../../../core/handlers/state.ts";
+import { toSeq } from "../../../core/log/types.ts";
+import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { pageBytes } from "../../../protocol/records/page-body.ts";
+import { recordOutput } from "../../../protocol/records/schemas.ts";
+import { inEachShard, type RequestContext } from "../../../routing/context.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
+import { shardsKnown } from "../cluster/cluster-status.ts";
+import {
+  changeEachShard,
+  countInLog,
+  describeHandler,
+  handlerNotFound,
+  handlerParams,
+  inquire,
+  nullIfUnknown,
+  send,
+} from "./operations.ts";
+
+/** The most letters in a page, and that a request reads from all shards together. One takes up to 10 kB. */
+const pageMax = 100;
+const readMax = 400;
+
+const selectionFields = {
+  log: logName.optional().openapi({ description: "Only the letters of this log." }),
+  cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \d+$/)).cursor,
+};
+
+const selectionInput = z
+  .strictObject({
+    ...selectionFields,
+    seq: z.int().min(0).optional().describe("Only with `log`: only the letter of this record."),
+  })
+  .refine(({ log, seq }) => seq === undefined || log !== undefined, { path: ["seq"], message: "needs log" })
+  .openapi("DeadLetterSelection", { example: { log: "orders" } });
+
+interface LetterPage {
+  readonly letters: readonly Letter[];
+  readonly cursor: string | null;
+  /** What each shard has listed, by the shard's name. It may go beyond the page. */
+  readonly listed: ReadonlyMap<string, readonly Letter[]>;
+  readonly isDeclared: boolean;
+}
+
+/**
+ * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may
+ * have more letters right there. Throws `handler-not-found`, `log-not-found` and `dead-letter-not-found`.
+ */
+async function pageOf(
+  ctx: RequestContext,
+  handler: string,
+  { log, seq, cursor }: z.infer<typeof selectionInput>,
+  limit: number,
+): Promise<LetterPage> {
+  const { isDeclared } = await describeHandler(ctx, handler);
+  const operation = {
+    kind: "letters",
+    prefix: log === undefined ? "" : letterPrefix(log, seq),
+    after: cursor ?? null,
+    // Only one shard has the letters of a log.
+    limit: log === undefined ? Math.min(limit, Math.ceil(readMax / shardsKnown(ctx).length)) : limit,
+  } as const;
+  const listed = new Map<string, readonly Letter[]>();
+  const lists = await inEachShard(ctx, async (there) => {
+    const list = await inquire(there, handler, operation).catch(nullIfUnknown);
+    listed.set(there.shard.name, list?.letters ?? []);
+    return list;
+  });
+  // A log that a split has just moved may be in two lists. The later shard has its newer state.
+  const byId = new Map(lists.flatMap((list) => list?.letters ?? []).map((one) => [letterId(one), one]));
+  const ids = [...byId.keys()].sort();
+  const ends = lists.flatMap((list) => list?.next ?? []);
+  const [end] = (ids.length > limit ? ends.concat(ids.slice(limit - 1, limit)) : ends).sort();
+  const letters = ids.filter((id) => end === undefined || id <= end).flatMap((id) => byId.get(id) ?? []);
+
+  if (ids.length === 0 && cursor === undefined && log !== undefined) {
+    if (seq !== undefined)
+      throw new Problem(
+        "dead-letter-not-found",
+        `${handler} has no dead letter for record ${seq} of ${log}.`,
+      );
+    // A mistyped name must not look like a log without letters.
+    if (isDeclared) await countInLog(ctx, handler, log, { timestamp: 0 });
+  }
+  return { letters, cursor: end === undefined ? null : cursorOf(end), listed, isDeclared };
+}
+
+const example = {
+  log: "orders",
+  seq: 7,
+  count: 1,
+  error: "NonRetryableError: no such customer",
+  attempts: 1,
+  failed_at: 1767225600120,
+  record: { seq: 7, timestamp: 1767225600000, headers: {}, json: { customer: 0 } },
+};
+
+export const letterOutput = z
+  .object({
+    log: z.string().describe("The record's log."),
+    seq: z.int().min(0).describe("Its sequence number."),
+    count: z.int().min(1).describe("More than 1 only for records that were gone before they were handled."),
+    error: z.string().describe("The last error. Its first line is a summary, and the stack follows."),
+    attempts: z.int().min(0).describe("How often the record has failed."),
+    failed_at: z.int().describe("The last failure, ms since the epoch."),
+    record: recordOutput.or(z.null()).describe("A copy of the record. Null: it was gone, or is over 8 KiB."),
+  })
+  .openapi("DeadLetter", { example });
+
+const lettersOutput = z
+  .object({ dead_letters: z.array(letterOutput), cursor: cursorOutput })
+  .openapi("DeadLetters", { example: { dead_letters: [example], cursor: null } });
+
+/** The record is never parsed, so that its JSON keeps its bytes. */
+function letterJson({ log, seq, count, error, attempts, failedAt, timestamp, record }: Letter): string {
+  const fields = JSON.stringify({ log, seq, count, error, attempts, failed_at: failedAt }).slice(1, -1);
+  if (record === null || timestamp === null) return `{${fields},"record":null}`;
+  const from = toSeq(seq);
+  const batches = [{ start: from, count: 1, timestamp, records: record }];
+  const copy = new TextDecoder().decode(pageBytes({ batches, from, next: toSeq(seq + 1) }, "json"));
+  return `{${fields},"record":${copy}}`;
+}
+
+/** `GET /v1/handlers/{handler}/dead-letters`. */
+export const listDeadLetters = route({
+  summary: "A handler's open dead letters",
+  description: "A page may be short or empty, and still have a `cursor`.",
+  allows: "read",
+  problems: ["handler-not-found", "log-not-found"],
+  params: handlerParams,
+  query: queryWith({
+    ...selectionFields,
+    limit: naturalParameter(1, pageMax)
+      .default(pageMax)
+      .openapi({ description: "The most letters in a page.", default: pageMax }),
+  }),
+  responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
+  async handle({ c, params: { handler }, query, context }) {
+    const { letters, cursor } = await pageOf(await context(), handler, query, query.limit);
+    const body = `{"dead_letters":[${letters.map(letterJson).join(",")}],"cursor":${JSON.stringify(cursor)}}`;
+    return c.body(body, 200, { "Content-Type": "application/json" });
+  },
+});
+
+const selectedOutput = z
+  .object({ count: z.int().min(0).describe("How many letters this page had."), cursor: cursorOutput })
+  .openapi("DeadLetterCount", { example: { count: 1, cursor: null } });
+
+const selectionRoute = (kind: "redrive" | "dismiss", summary: string, description: string) =>
+  route({
+    summary,
+    description: `${description} The body \`{}\` selects all letters. One request takes up to ${pageMax}: send it again with its \`cursor\`.`,
+    allows: "admin",
+    problems: ["handler-not-found", "log-not-found", "dead-letter-not-found"],
+    params: handlerParams,
+    body: selectionInput,
+    responses: { 200: json("The leaders have taken the request.", selectedOutput) },
+    async handle({ c, params: { handler }, body, context }) {
+      const ctx = await context();
+      const { letters, cursor, listed, isDeclared } = await pageOf(ctx, handler, body, pageMax);
+      if (kind === "redrive" && !isDeclared) throw handlerNotFound(handler);
+      const inPage = new Set(letters.map(letterId));
+      await changeEachShard(ctx, (there) => {
+        // A shard that has split off since the list may have taken any of the letters with it.
+        const ids = (listed.get(there.shard.name) ?? letters).map(letterId).filter((id) => inPage.has(id));
+        return ids.length === 0 ? null : send(there, handler, { kind, ids });
+      });
+      return c.json({ count: letters.length, cursor });
+    },
+  });
+
+/** `POST /v1/handlers/{handler}/dead-letters/retry`. */
+export const retryDeadLetters = selectionRoute(
+  "redrive",
+  "Retry dead letters",
+  "Calls the handler once for each letter's record, in the background. A success closes the letter. A failure leaves it open, with the new error. A paused handler does this when it is resumed.",
+);
+
+/** `POST /v1/handlers/{handler}/dead-letters/dismiss`. */
+export const dismissDeadLetters = selectionRoute(
+  "dismiss",
+  "Dismiss dead letters",
+  "Closes letters without calling the handler. Their records stay in their logs.",
+);

@@ -1,0 +1,125 @@
+/** Sends an operator's request to the leaders of all shards. Each has the handler's state for its own logs. */
+import type { Replay } from "../../../core/handlers/state.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type {
+  HandlerAnswer,
+  HandlerOperation,
+  HandlerResults,
+} from "../../../protocol/transport/handlers.ts";
+import { inEachShard, type RequestContext } from "../../../routing/context.ts";
+
+export const handlerParams = z.object({
+  handler: z
+    .string()
+    .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, "must be up to 64 letters, digits and ._-")
+    .openapi({ description: "The name in the handler's declaration.", example: "invoicing" }),
+});
+
+export const handlerNotFound = (handler: string): Problem =>
+  new Problem("handler-not-found", `The Worker declares no handler ${handler}.`);
+
+export const handlerInUse = (handler: string): Problem =>
+  new Problem("handler-in-use", `The Worker still declares ${handler}. Deploy it without the handler first.`);
+
+/** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
+export async function send<O extends HandlerOperation>(
+  { api, call, shard }: RequestContext,
+  handler: string,
+  operation: O,
+): Promise<HandlerResults[O["kind"]]> {
+  const answer: HandlerAnswer = await api.router.toLeader(call, shard, {
+    kind: "handler",
+    handler,
+    operation,
+  });
+  if (answer.kind === "handler") return answer.result as HandlerResults[O["kind"]];
+  if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
+  if (answer.reason === "handler-in-use") throw handlerInUse(handler);
+  throw new Problem("overtaken", `Another request has changed ${handler} meanwhile.`);
+}
+
+/** As `send`, for an operation that changes nothing. So a lost answer leaves no doubt. */
+export async function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" }>(
+  ctx: RequestContext,
+  handler: string,
+  operation: O,
+): Promise<HandlerResults[O["kind"]]> {
+  try {
+    return await send(ctx, handler, operation);
+  } catch (error) {
+    if (!(error instanceof Problem) || error.kind !== "outcome-unknown") throw error;
+    throw new Problem("no-leader", `The leader of ${ctx.shard.name} did not answer.`);
+  }
+}
+
+/** For `catch`: null if a shard has nothing of the handler, as after an interrupted deletion. */
+export function nullIfUnknown(error: unknown): null {
+  if (error instanceof Problem && error.kind === "handler-not-found") return null;
+  throw error;
+}
+
+interface Described {
+  /** The stamp for the next change. */
+  readonly at: number;
+  /** False: the handler is no longer in the code. */
+  readonly isDeclared: boolean;
+}
+
+/**
+ * Asks all leaders before a change, so that a shard without one leaves the others unchanged too. Throws
+ * `handler-not-found`, and `unavailable` while a deployment adds or removes the handler.
+ */
+export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
+  const answers = await inEachShard(ctx, (shard) =>
+    inquire(shard, handler, { kind: "describe" }).catch(nullIfUnknown),
+  );
+  const stamps = answers.flatMap((answer) => answer?.changedAt ?? []);
+  if (stamps.length === 0) throw handlerNotFound(handler);
+  const isDeclared = answers.some((answer) => answer?.isDeclared);
+  if (isDeclared && !answers.every((answer) => answer?.isDeclared))
+    throw new Problem("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
+  return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared };
+}
+
+/**
+ * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have
+ * taken the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
+ */
+export async function changeEachShard<T>(
+  ctx: RequestContext,
+  change: (shard: RequestContext) => Promise<T> | null,
+): Promise<readonly T[]> {
+  const results: T[] = [];
+  const problems: Problem[] = [];
+  await inEachShard(ctx, async (shard) => {
+    try {
+      const changing = change(shard);
+      if (changing !== null) results.push(await changing);
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error;
+      problems.push(error);
+    }
+  });
+  const problem = problems.find(({ kind }) => kind === "outcome-unknown") ?? problems[0];
+  if (problem === undefined) return results;
+  if (results.length === 0) throw problem;
+  const detail = `Some shards have taken the change, but not all have confirmed it (${problem.kind}).`;
+  throw new Problem("outcome-unknown", detail, { cause: problem });
+}
+
+/** How many records of one log a replay would repeat. Throws `log-not-found` unless the handler has the log. */
+export async function countInLog(
+  ctx: RequestContext,
+  handler: string,
+  log: string,
+  from: Replay["from"],
+): Promise<number> {
+  const counts = await inEachShard(ctx, (shard) =>
+    inquire(shard, handler, { kind: "count", log, from, after: null }),
+  );
+  // A log that a split has just moved may be in two answers. The later shard has its newer state.
+  const count = counts.findLast(({ logs }) => logs > 0);
+  if (count !== undefined) return count.records;
+  throw new Problem("log-not-found", `There is no log ${log} that matches the pattern of ${handler}.`);
+}

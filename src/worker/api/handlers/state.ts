@@ -1,0 +1,177 @@
+/** The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard. */
+import { declarations } from "../../../protocol/handlers/declarations.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import type { HandlerLogStatus, HandlerStatus } from "../../../protocol/transport/handlers.ts";
+import type { RequestContext } from "../../../routing/context.ts";
+import { json, route } from "../../http/api-route.ts";
+import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
+import { handlerNotFound, handlerParams } from "./operations.ts";
+
+/** The most logs that a handler's state lists. */
+const listedMax = 20;
+
+const errorOutput = z
+  .object({
+    log: z.string().describe("The log that is held up."),
+    seq: z.int().min(0).describe("The record at which it waits."),
+    message: z.string().describe("Its first line is a summary, and the stack follows."),
+    at: z.int().describe("When it happened, ms since the epoch."),
+    attempts: z.int().min(0).describe("The failures that count against the record."),
+    retry_at: z.int().nullable().describe("The next attempt, ms since the epoch. Null: the log has stopped."),
+  })
+  .openapi("HandlerError");
+
+const progressFields = {
+  lag: z.int().min(0).describe("How many records are not handled yet."),
+  lag_age_ms: z
+    .int()
+    .min(0)
+    .describe("How long the oldest unhandled record or undelivered output has waited. 0: nothing waits."),
+  last_error: errorOutput.or(z.null()).describe("The newest failure that still holds up a log."),
+};
+
+const logOutput = z
+  .object({
+    name: z.string().describe("The log's name."),
+    status: z
+      .enum(["active", "failing", "stopped"])
+      .describe("A `failing` log is tried again. A `stopped` one waits for a resume or a replay."),
+    position: z.int().min(0).describe("The next record that the handler gets."),
+    ...progressFields,
+  })
+  .openapi("HandlerLog");
+
+const summaryFields = {
+  name: z.string().describe("The name in its declaration."),
+  pattern: z.string().nullable().describe("The names of its logs. Null: it is removed."),
+  status: z
+    .enum(["active", "failing", "stopped", "paused", "removed"])
+    .describe("`removed`: it is no longer in the code. Otherwise `paused`, or the status of its worst log."),
+  ...progressFields,
+  dead_letters: z.int().min(0).describe("How many dead letters are open."),
+  failing_logs: z.int().min(0).describe("How many logs wait for a retry."),
+  stopped_logs: z.int().min(0).describe("How many logs wait for an operator."),
+  complete: z
+    .boolean()
+    .describe("False: the numbers may be too low. A shard has no leader, or has not counted all its logs."),
+};
+
+export const handlerSummary = z.object(summaryFields).openapi("HandlerSummary");
+
+const example = {
+  name: "invoicing",
+  pattern: "orders",
+  status: "active" as const,
+  lag: 2,
+  lag_age_ms: 40,
+  last_error: null,
+  dead_letters: 0,
+  failing_logs: 0,
+  stopped_logs: 0,
+  complete: true,
+  logs: [
+    { name: "orders", status: "active" as const, position: 598, lag: 2, lag_age_ms: 40, last_error: null },
+  ],
+};
+
+export const handlerOutput = z
+  .object({
+    ...summaryFields,
+    logs: z.array(logOutput).describe(`Up to ${listedMax} of the logs that have work, the worst first.`),
+  })
+  .openapi("Handler", { example });
+
+export type HandlerOutput = z.infer<typeof handlerOutput>;
+
+/** All handlers that this Worker declares or a leader reports, by name. */
+export function handlersIn(reports: readonly ShardReport[]): HandlerOutput[] {
+  const reported = reports.flatMap(({ status }) => status.leader?.handlers ?? []);
+  const names = new Set([...declarations, ...reported].map(({ name }) => name));
+  return [...names].sort().map((name) => stateOf(name, reports));
+}
+
+const severity = { stopped: 0, failing: 1, active: 2 } as const;
+
+function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
+  // A shard that is not bootstrapped has no logs, so nothing is missing.
+  const leaders = reports.flatMap(({ status }) => (status.emptiness === "new" ? [] : [status.leader]));
+  const parts = leaders.flatMap((leader) => {
+    const part = leader?.handlers?.find((handler) => handler.name === name);
+    return leader && part ? { ...part, clock: leader.clock } : [];
+  });
+  const pattern =
+    [...parts, ...declarations].find((one) => one.name === name && one.pattern)?.pattern ?? null;
+  const logs = parts
+    .flatMap(({ logs, clock }) => logs.map((log) => logOf(log, clock)))
+    .sort((a, b) => severity[a.status] - severity[b.status] || b.lag_age_ms - a.lag_age_ms);
+  const sum = (count: (part: HandlerStatus) => number) => parts.reduce((all, part) => all + count(part), 0);
+  // A pause that has reached only some shards must not look as if nothing ran.
+  const isPaused = parts.length > 0 && parts.every((part) => part.isPaused);
+  const status = isPaused ? "paused" : (logs[0]?.status ?? "active");
+  const counted =
+    pattern === null
+      ? leaders.filter((leader) => leader?.handlers !== undefined)
+      : parts.filter((part) => part.isComplete && part.pattern !== null);
+  return {
+    name,
+    pattern,
+    status: pattern === null ? "removed" : status,
+    lag: sum((part) => part.lag),
+    lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),
+    last_error: logs.flatMap((log) => log.last_error ?? []).sort((a, b) => b.at - a.at)[0] ?? null,
+    dead_letters: sum((part) => part.openLetters),
+    failing_logs: sum((part) => part.failingLogs),
+    stopped_logs: sum((part) => part.stoppedLogs),
+    complete: counted.length === leaders.length,
+    logs: logs.slice(0, listedMax),
+  };
+}
+
+/** Both times are on one leader's clock, which may differ from this Worker's. */
+const ageOf = (since: number, clock: number): number => Math.max(0, Math.round(clock - since));
+
+function logOf(log: HandlerLogStatus, clock: number): z.infer<typeof logOutput> {
+  const { name, status, position, lag, waitingSince, failure } = log;
+  const error = failure && {
+    log: name,
+    seq: position,
+    message: failure.error,
+    at: failure.at,
+    attempts: failure.attempts,
+    retry_at: failure.retryAt && Math.round(failure.retryAt),
+  };
+  return { name, status, position, lag, lag_age_ms: ageOf(waitingSince, clock), last_error: error };
+}
+
+const reportsOf = (ctx: RequestContext) => statusOfCluster(withGrace(ctx));
+
+const handlersOutput = z
+  .object({ handlers: z.array(handlerOutput) })
+  .openapi("Handlers", { example: { handlers: [example] } });
+
+/** `GET /v1/handlers`. */
+export const listHandlers = route({
+  summary: "All handlers, and how far they are",
+  description: "It wakes no shard. All routes for handlers need a token for all logs.",
+  allows: "read",
+  responses: { 200: json("The handlers, in the order of their names.", handlersOutput) },
+  handle: async ({ c, context }) => c.json({ handlers: handlersIn(await reportsOf(await context())) }),
+});
+
+/** `GET /v1/handlers/{handler}`. */
+export const getHandler = route({
+  summary: "A handler, and how far it is",
+  allows: "read",
+  problems: ["handler-not-found"],
+  params: handlerParams,
+  responses: { 200: json("The handler.", handlerOutput) },
+  async handle({ c, params: { handler }, context }) {
+    const ctx = await context();
+    const reports = await reportsOf(ctx);
+    const state = handlersIn(reports).find(({ name }) => name === handler);
+    if (state !== undefined) return c.json(state);
+    if (stateOf(handler, reports).complete) throw handlerNotFound(handler);
+    throw new Problem("no-leader", `A shard has no leader, and may have the state of ${handler}.`);
+  },
+});
