@@ -1,3 +1,4 @@
+import { LETTER_COPY_BYTES_MAX, LETTERS_MAX } from "../../src/core/handlers/state.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
   BATCH_BYTES_MAX,
@@ -19,6 +20,7 @@ import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
 import { NODES_MAX } from "../../src/routing/shard.ts";
+import { EMIT_LOGS_MAX } from "../../src/runner/outputs.ts";
 import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
 import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
 import { MESSAGES_MAX } from "../../src/worker/streams/messages.ts";
@@ -33,6 +35,7 @@ const mebibytes = (bytes: number): string => `${count(bytes / 1_048_576)} MiB`;
 const characters = (value: number): string => `${count(value)} characters`;
 
 const disconnected = ["the connection is closed"] as const;
+const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
 
 const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({ PLAN: "paid" });
 
@@ -78,6 +81,21 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       "the time of a request (`timeout_ms`), without that of the long poll",
       `${ofRead("timeout_ms") / 1_000} s`,
       "invalid-request",
+    ],
+  ],
+  "A handler": [
+    ["records that one call emits", count(BATCH_RECORDS_MAX), emitThrows],
+    ["those records together", mebibytes(BATCH_BYTES_MAX), emitThrows],
+    ["logs that one call emits to", count(EMIT_LOGS_MAX), emitThrows],
+    [
+      "open [dead letters](handlers.md#dead-letters) in a shard",
+      count(LETTERS_MAX),
+      ["a log waits at its bad record"],
+    ],
+    [
+      "a dead letter's copy of its record",
+      `${LETTER_COPY_BYTES_MAX / 1_024} KiB`,
+      ["a retry reads the record from its log"],
     ],
   ],
   "A cluster": [

@@ -58,8 +58,10 @@ test("a work queue on eight shards: the leader crashes during a job; a bad job i
   }
   // A job may come again, but only with the same key.
   await expect.poll(() => [...new Map(calls).values()]).toEqual(["/a", "/b", "/bad", "/c"]);
-  const letters = await valuesIn(new Timberline({ url: queue.url }).log("dead-letters/jobs"));
-  expect(letters).toMatchObject([
+  const client = new Timberline({ url: queue.url });
+  const results = [0, 1, 3].map((seq) => ({ log: "jobs/shop", seq, status: 204 }));
+  await expect.poll(() => valuesIn(client.log("results"))).toEqual(results);
+  expect(await Array.fromAsync(client.handler("jobs").deadLetters())).toMatchObject([
     { seq: 2, attempts: 3, error: expect.stringContaining("/bad answers 500") },
   ]);
 });

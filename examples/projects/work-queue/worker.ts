@@ -10,19 +10,13 @@ interface Job {
   readonly body: unknown;
 }
 
-// Each job calls another service: put your own work here. With batches of one, a failure repeats no other job.
-handle<Job>("jobs", { logs: "jobs/*", maxBatchSize: 1, maxRetries: 2 }, async ({ records, signal }) => {
-  for (const { id, json } of records) {
-    const headers = { "Content-Type": "application/json", "Idempotency-Key": id };
-    const answer = await fetch(json.url, {
-      method: "POST",
-      headers,
-      body: JSON.stringify(json.body),
-      signal,
-    });
-    await answer.body?.cancel();
-    if (!answer.ok) throw new Error(`${json.url} answers ${answer.status}`);
-  }
+// Each job calls another service: put your own work here.
+handle<Job>("jobs", { logs: "jobs/*", maxRetries: 2 }, async ({ id, seq, json }, { emit, log, signal }) => {
+  const headers = { "Content-Type": "application/json", "Idempotency-Key": id };
+  const answer = await fetch(json.url, { method: "POST", headers, body: JSON.stringify(json.body), signal });
+  await answer.body?.cancel();
+  if (!answer.ok) throw new Error(`${json.url} answers ${answer.status}`);
+  emit("results", { json: { log, seq, status: answer.status } });
 });
 
 const app = new Hono();

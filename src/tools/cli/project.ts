@@ -10,9 +10,10 @@ const TEMPLATE = join(ROOT, "templates/project");
 
 /** Writes a project, ready to deploy, into a directory. Throws, and writes nothing, if one of its files exists. */
 export function makeProject(directory: string): void {
-  const { version, devDependencies } = manifest();
+  const { version, dependencies, devDependencies } = manifest();
   const isPacked = !isFromRegistry();
   const values = {
+    ...dependencies,
     ...devDependencies,
     hono: honoRanges().newest,
     name: workerName(directory),
