@@ -6,7 +6,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Ballast } from "../../src/node/storage/database.ts";
-import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
+import { defaultDiscovery, type NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf, FakeHost } from "./fake-host.ts";
 import { appendTo } from "./storage/fixture.ts";
@@ -35,6 +35,7 @@ const plainOptions: NodeOptions = {
     rule: { afterBytes: null, afterAgeMs: null },
     ...{ segmentBytes: 100, blockBytes: 50, scanMs: 100, retryMs: 1_000, orphanScanMs: 10_000 },
   },
+  discovery: defaultDiscovery,
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };
 

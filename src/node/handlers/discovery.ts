@@ -6,15 +6,6 @@ import { toIndex } from "../../core/raft/types.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkQueue } from "./work-queue.ts";
 
-/** The most rows that one step reads. Meanwhile the node does nothing else. */
-const rowsMax = 500;
-
-/** The most logs in a queue. Further ones are found when there is room. */
-const queuedMax = 20_000;
-
-/** The most logs that a checkpoint names. */
-const pendingMax = 200;
-
 /** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
 const replayedRowsMax = 200_000;
 
@@ -77,12 +68,14 @@ export class Discovery {
   }
 
   get #hasOlder(): boolean {
+    const { queuedMax } = this.#deps.options.discovery;
     if (this.#older >= this.#start || this.#queue.size >= queuedMax / 2) return false;
     // The checkpoint of a paused handler falls behind, and each wake would read all rows since the pause.
     return !this.#hasReadOlder || !this.#store.control(this.#handler.name)?.value.isPaused;
   }
 
   get #hasNewer(): boolean {
+    const { queuedMax } = this.#deps.options.discovery;
     return this.#newer < this.#deps.raft.state.commitIndex && this.#queue.size < queuedMax;
   }
 
@@ -97,6 +90,7 @@ export class Discovery {
 
   /** Returns the index up to which the rows are read. */
   #read(after: number, upTo: number, lane: "fresh" | "backlog"): number {
+    const { rowsMax } = this.#deps.options.discovery;
     const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax };
     // The host's storage has all committed rows, and reading it does not make new entries wait for the disk.
     const rows = this.#deps.host.storage.changes({ ...range, skipsBatches: upTo <= this.#rescanUntil });
@@ -125,6 +119,7 @@ export class Discovery {
 
   /** It names the logs that have waited longest, so that one stopped log does not hold it back for ever. */
   checkpoint(): Checkpoint {
+    const { pendingMax } = this.#deps.options.discovery;
     const items = this.#queue.oldestFirst();
     const readTo = this.#older < this.#start ? this.#older : this.#newer;
     return {

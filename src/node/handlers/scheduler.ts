@@ -9,9 +9,6 @@ import { type TurnEnd, WorkQueue } from "./work-queue.ts";
 /** The most turns that begin in one cycle. Most turns only find that a log has no work. */
 const turnsMax = 64;
 
-/** A checkpoint is stored once it saves the next leader this many rows. */
-const checkpointRows = 256;
-
 /** What a sleeping leader keeps for its next instance. */
 export interface SchedulerHints {
   readonly pattern: string;
@@ -108,6 +105,7 @@ export class Scheduler {
   /** Stores a checkpoint if that is worth a write. It follows the cursors that it relies on in the log. */
   storeCheckpoint(): void {
     const { store, deps } = this.#leadership;
+    const { checkpointRows } = deps.options.discovery;
     if (deps.raft.state.commitIndex < this.#storedIndex + checkpointRows) return;
     const checkpoint = this.#discovery.checkpoint();
     if (checkpoint.index < this.#storedIndex + checkpointRows) return;

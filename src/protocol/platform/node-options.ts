@@ -62,7 +62,15 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly storageBytesMax: number;
   readonly archive: ArchiveOptions;
   readonly split: SplitOptions;
+  readonly discovery: DiscoveryOptions;
 }
+
+export const defaultDiscovery: DiscoveryOptions = {
+  rowsMax: 500,
+  queuedMax: 20_000,
+  pendingMax: 200,
+  checkpointRows: 256,
+};
 
 /** A new node takes about 100 kB. */
 const storageBytesMin = 1_000_000;
@@ -120,6 +128,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
       writesPerSecond: constant("SPLIT_WRITES_PER_SECOND", 300),
       afterMs: constant("SPLIT_AFTER_MS", 180_000),
     },
+    discovery: defaultDiscovery,
   };
 }
 
@@ -195,6 +204,18 @@ export interface WriterOptions {
   readonly appendsMin: number;
   /** The time before the first move, ms. It keeps leadership from moving back at once. */
   readonly coolDownMs: number;
+}
+
+/** How a leader finds the logs that have work for a handler. */
+export interface DiscoveryOptions {
+  /** The most rows that one step reads. Meanwhile the node does nothing else. */
+  readonly rowsMax: number;
+  /** The most logs in a queue. Further ones are found when there is room. */
+  readonly queuedMax: number;
+  /** The most logs that a checkpoint names. */
+  readonly pendingMax: number;
+  /** A checkpoint is stored once it saves the next leader this many rows. */
+  readonly checkpointRows: number;
 }
 
 /** When a shard splits by itself. */

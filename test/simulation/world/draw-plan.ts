@@ -1,4 +1,4 @@
-import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
 
@@ -192,6 +192,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     requestsMax: random.pick([1, 3, 1_000, 1_000, 1_000]),
     tenantQuota: 0.25,
     readersMax: random.pick([1, 1_000, 1_000]),
+    discovery: defaultDiscovery,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),
