@@ -24,6 +24,12 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
       "client: a loop got a record",
       "reached: a client opened a WebSocket",
       "fault: message hangs",
+      "handlers: an input has outputs",
+      "handlers: an input has a letter",
+      "handlers: an output for another shard, duplicate",
+      "handlers: an election between a cursor and its outputs",
+      "handlers: a new leader has a checkpoint, with logs",
+      "handlers: a sleeping leader restarts from its hints, with work",
     ]),
   );
 });

@@ -9,6 +9,7 @@ import { require } from "../checks/finding.ts";
 import { nodesOf } from "../splits/isolate.ts";
 import type { SplitWorld } from "../splits/world.ts";
 import type { ClusterNetwork } from "./network.ts";
+import { varsOf } from "./plan.ts";
 import { SimulatedSocket, socketIn } from "./socket.ts";
 
 /** The production Worker in one region, and the way to it from the clients there. */
@@ -98,8 +99,7 @@ export class Edge {
   }
 
   async #serve(url: string, init: RequestInit): Promise<Response> {
-    const { regions, shards } = this.#world.plan;
-    const env = { LOCAL: "on", DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards) };
+    const env = varsOf(this.#world.plan);
     const request = new Request(url, { ...init, signal: null });
     const response = await this.#app.fetch(Object.assign(request, { cf: locations[this.#region] }), env);
     const describe = (): string => `${this.#region}: ${request.method} ${url}: ${response.status}`;

@@ -1,10 +1,15 @@
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { HandlerHost } from "../../../src/node/host.ts";
+import type { Node } from "../../../src/node/node.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import { askDated } from "../../../src/protocol/transport/dating.ts";
 import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Status } from "../../../src/protocol/transport/status.ts";
 import { Clocks } from "../../../src/protocol/transport/time.ts";
 import { nullIfUnreachable, TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
+import { noHandlers } from "../../node/no-handlers.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";
 import type { SplitWorld } from "../splits/world.ts";
@@ -16,6 +21,11 @@ const hangMsMax = 15_000;
 
 /** The network of splits, with the distances of regions, dated commands, calls that hang, and WebSockets. */
 export class ClusterNetwork extends Network {
+  /** What runs the handlers of each machine, and watches its steps. Null: the Worker declares none. */
+  handlers: {
+    hostOf(machine: Machine): HandlerHost;
+    stepped(machine: Machine, before: Status | null): void;
+  } | null = null;
   readonly #world: SplitWorld;
   readonly #clocks = new Map<string, Clocks>();
   readonly #socketHosts = new Map<Machine, SocketHost>();
@@ -26,6 +36,18 @@ export class ClusterNetwork extends Network {
     super(world);
     this.#world = world;
     this.#cutsHang = world.random.chance(0.7);
+  }
+
+  override machine(shard: string, id: NodeId): Machine {
+    const machine = super.machine(shard, id);
+    if (this.handlers !== null && machine.handlers === noHandlers)
+      machine.handlers = this.handlers.hostOf(machine);
+    return machine;
+  }
+
+  override stepped(machine: Machine, node: Node, before: Status | null): void {
+    super.stepped(machine, node, before);
+    this.handlers?.stepped(machine, before);
   }
 
   override call(...[from, to, request, terms, done]: Parameters<Network["call"]>): void {

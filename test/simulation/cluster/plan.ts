@@ -5,11 +5,44 @@ import { Random } from "../world/random.ts";
 
 export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
 
+/** The variables of the Worker. */
+export function varsOf({ regions, shards }: SplitPlan) {
+  return { LOCAL: "on", DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards) };
+}
+
+/** Handlers set alarms and wake shards, which could hide a fault. So every other seed runs without them. */
+export const hasHandlers = (seed: number): boolean => seed % 2 === 0;
+
+/** With handlers, a plan has more shards, and limits that a few records can reach. */
+export function drawClusterPlan(seed: number): SplitPlan {
+  const plan = drawPlainPlan(seed);
+  if (!hasHandlers(seed)) return plan;
+  const random = new Random(seed ^ 0x4a2d);
+  const { appendBytesMax, uncommittedBytesMax, discovery, electionTimeoutMs } = plan.options;
+  return {
+    ...plan,
+    shards: random.pick([1, 2, 2]),
+    splitEveryMs: plan.splitEveryMs || random.pick([0, 0, 0, 3 * electionTimeoutMs]),
+    options: {
+      ...plan.options,
+      // Small messages part a cursor from the outputs behind it.
+      appendBytesMax: random.chance(0.2) ? 400 : appendBytesMax,
+      uncommittedBytesMax: random.chance(0.15) ? 1_500 : uncommittedBytesMax,
+      discovery: {
+        rowsMax: random.pick([3, discovery.rowsMax]),
+        queuedMax: random.chance(0.2) ? 2 : discovery.queuedMax,
+        pendingMax: random.pick([0, 1, discovery.pendingMax]),
+        checkpointRows: random.pick([4, 4, 16, discovery.checkpointRows]),
+      },
+    },
+  };
+}
+
 /**
  * What a seed decides for a run of the whole path. The nodes have the timing of production, because the
  * client and the Worker have it too. Each fault is off in about half of the runs (swarm testing).
  */
-export function drawClusterPlan(seed: number): SplitPlan {
+function drawPlainPlan(seed: number): SplitPlan {
   const random = new Random(seed ^ 0xc105);
   const production = optionsFrom({ PLAN: random.pick(["free", "paid"]) });
   const timeoutMs = production.electionTimeoutMs;

@@ -12,8 +12,9 @@ import { runApplication, type Scene } from "./application.ts";
 import { Checker } from "./checker.ts";
 import { Edge } from "./edge.ts";
 import { simulateGlobals } from "./globals.ts";
+import { Pipeline } from "./handlers/pipeline.ts";
 import { ClusterNetwork } from "./network.ts";
-import { drawClusterPlan, regions } from "./plan.ts";
+import { drawClusterPlan, hasHandlers, regions } from "./plan.ts";
 import { isPageOf, readers } from "./readers.ts";
 import { writers } from "./writers.ts";
 
@@ -31,16 +32,25 @@ export async function simulateCluster(seed: number, events: number, readable = f
   const network = new ClusterNetwork(world);
   const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
   for (const edge of edges) await edge.load();
+  const pipeline = hasHandlers(seed) ? new Pipeline(world, network) : null;
+  const run = () => play(world, network, edges, pipeline, events);
   const restoreGlobals = simulateGlobals(world);
-  return judged(seed, world, network, () => play(world, network, edges, events)).finally(restoreGlobals);
+  return judged(seed, world, network, run).finally(restoreGlobals);
 }
 
-async function play(world: SplitWorld, network: ClusterNetwork, edges: readonly Edge[], events: number) {
+async function play(
+  world: SplitWorld,
+  network: ClusterNetwork,
+  edges: readonly Edge[],
+  pipeline: Pipeline | null,
+  events: number,
+) {
   const { random, scheduler, plan } = world;
   bootstrap(world, network);
   const scene = sceneOf(world, network);
+  const workloads = [...drawWorkloads(world), ...(pipeline?.drawWorkloads() ?? [])];
   const applications = Promise.all(
-    drawWorkloads(world).map((workload) => runApplication(scene, random.pick(edges), workload)),
+    workloads.map((workload) => runApplication(scene, random.pick(edges), workload)),
   );
   world.spawn(applications);
   const operator = new Operator(world, network);
@@ -53,13 +63,16 @@ async function play(world: SplitWorld, network: ClusterNetwork, edges: readonly 
   });
   await world.runUntil(() => scheduler.events >= events);
 
+  const newClient = () => new Timberline(random.pick(edges).clientOptions);
   let isOver = false;
   const end = async (): Promise<void> => {
     endFaults(world, network);
     await applications;
     await world.sleep(drainMs);
+    await pipeline?.settle(newClient());
     await new Finale({ world, network, histories: new Histories() }, operator).run();
-    await readBack(scene, new Timberline(random.pick(edges).clientOptions));
+    await readBack(scene, newClient());
+    await pipeline?.abandon(scene, newClient());
     scene.checker.finish();
     isOver = true;
   };

@@ -3,11 +3,13 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
+import { hasHandlers } from "../cluster/plan.ts";
 import { simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
+import { handlerMutants } from "./handler-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
@@ -27,6 +29,8 @@ Faults that the simulator does not reach must fail their tests instead.
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
+const wholePathMutants = [...clusterMutants, ...handlerMutants];
+
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
 
 /** The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the simulation. */
@@ -34,7 +38,7 @@ async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<numbe
   const runs: RunReport[] = [];
   // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
   const jobs = hasSplits(mutant) ? 1 : availableParallelism();
-  const simulation = clusterMutants.includes(mutant) ? "cluster" : hasSplits(mutant) ? "splits" : "core";
+  const simulation = wholePathMutants.includes(mutant) ? "cluster" : hasSplits(mutant) ? "splits" : "core";
   const { events } = simulations[simulation];
   const program = join(directory, "test/simulation", simulations[simulation].program);
   await search(seeds, { events, jobs, stopAtFirst: true, program }, (run) => runs.push(run));
@@ -44,7 +48,10 @@ async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<numbe
 /** Seeds that suit the fault. */
 function* seedsFor(mutant: Mutant): Generator<number> {
   const { suits = () => true } = mutant;
-  for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++) if (suits(drawPlan(seed))) yield seed;
+  const isOfItsKind = (seed: number): boolean =>
+    !wholePathMutants.includes(mutant) || hasHandlers(seed) === handlerMutants.includes(mutant);
+  for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
+    if (isOfItsKind(seed) && suits(drawPlan(seed))) yield seed;
 }
 
 /** Whether the simulator finds the fault, by a seed that finds nothing without it. */
@@ -89,7 +96,7 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [...mutants, ...splitMutants, ...clusterMutants];
+  const simulated = [...mutants, ...splitMutants, ...wholePathMutants];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;

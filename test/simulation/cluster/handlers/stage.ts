@@ -1,0 +1,114 @@
+import {
+  type Definition,
+  define,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../../src/runner/definition.ts";
+import { NonRetryableError, RetryAfterError } from "../../../../src/runner/errors.ts";
+import type { Oracle } from "../../splits/oracle.ts";
+import type { SplitWorld } from "../../splits/world.ts";
+import { bytesOf } from "../checker.ts";
+import { type Attempt, Journal } from "./journal.ts";
+
+/** Outputs have higher numbers than the records of clients. */
+const firstOutput = 1_000_000;
+
+/** A chain of two handlers, one of each form. The first gets all logs that clients write, trim and delete. */
+export function drawChain(world: SplitWorld, oracle: Oracle): readonly Stage[] {
+  const forms = ["record", "batch"] as const;
+  const [first, second] = world.random.chance(0.5) ? forms : [forms[1], forms[0]];
+  return [
+    new Stage(world, oracle, { name: "first", form: first, reads: "", writes: "log-middle/" }),
+    new Stage(world, oracle, { name: "second", form: second, reads: "log-middle/", writes: "log-last/" }),
+  ];
+}
+
+interface Role extends Pick<Definition, "name" | "form"> {
+  /** What the names of its sources and of its targets have up to their last slash. */
+  readonly reads: string;
+  readonly writes: string;
+}
+
+/** A handler whose function is not deterministic: each attempt has its own outputs, duration and fate. */
+export class Stage {
+  readonly name: string;
+  readonly definition: Definition;
+  readonly journal: Journal;
+  readonly targets: readonly string[];
+  /** Whether a new record may fail once, with a delay that lets its shard fall asleep. */
+  isRateLimited = false;
+  readonly #world: SplitWorld;
+  readonly #oracle: Oracle;
+  readonly #reads: string;
+  readonly #chances: Readonly<Record<"transient" | "permanent" | "long" | "io", number>>;
+
+  constructor(world: SplitWorld, oracle: Oracle, { name, form, reads, writes }: Role) {
+    const { random } = world;
+    this.name = name;
+    this.journal = new Journal(oracle);
+    this.targets = Array.from(
+      { length: random.between(1, 3) },
+      (_, at) => `${writes}${at}-${random.below(100)}`,
+    );
+    this.#world = world;
+    this.#oracle = oracle;
+    this.#reads = reads;
+    this.#chances = {
+      transient: random.pick([0, 0.05, 0.3]),
+      permanent: random.pick([0, 0.1, 0.3]),
+      long: random.pick([0, 0, 0.05]),
+      io: random.pick([0, 0.3]),
+    };
+    const options = {
+      logs: `${reads}*`,
+      maxBatchSize: random.pick([3, 10, 100, 100]),
+      maxConcurrency: random.pick([1, 2, 8]),
+      maxRetries: random.pick([1, 2, 20]),
+      retryDelay: random.pick([20, 300, 3_000]),
+      timeout: random.pick([1_000, 8_000]),
+    };
+    const run = (input: HandlerRecord | HandlerRecord[], context: HandlerContext) =>
+      this.#run([input].flat(), context);
+    this.definition = define(name, options, { form, run });
+  }
+
+  /** The names of all logs that it has had to handle. */
+  get sources(): readonly string[] {
+    const names = new Set(this.#oracle.ledgers.flatMap((ledger) => ledger.names));
+    return [...names].filter((name) => name.slice(0, name.lastIndexOf("/") + 1) === this.#reads);
+  }
+
+  async #run(records: readonly HandlerRecord[], context: HandlerContext): Promise<void> {
+    const world = this.#world;
+    const { random, scheduler } = world;
+    const { log, signal } = context;
+    const begin = async () => records.map((record) => this.journal.begin(log, record, scheduler.now));
+    const begun = begin();
+    // The runner would take a finding for an ordinary failure of the handler.
+    world.spawn(begun);
+    const attempts = await begun;
+    for (const attempt of attempts) this.#emit(attempt, context);
+
+    const { transient, permanent, long, io } = this.#chances;
+    if (world.strikes(long, "a handler takes long")) await world.sleep(random.float() * 10_000);
+    else if (!world.healed && random.chance(io)) await world.sleep(random.float() * 200);
+    if (world.strikes(permanent, "a handler fails for good")) throw new NonRetryableError("A bad record.");
+    if (world.strikes(transient, "a handler fails")) throw new Error("A service is down.");
+    const isNew =
+      context.attempts === 1 && attempts.every(({ seq }) => this.journal.attempts(log, seq).length === 1);
+    if (this.isRateLimited && isNew && random.chance(0.5)) throw new RetryAfterError("Not now.", "20s");
+    for (const attempt of attempts) attempt.hasSucceeded = !signal.aborted;
+  }
+
+  #emit(attempt: Attempt, { emit }: HandlerContext): void {
+    const { random } = this.#world;
+    const { origins } = this.journal;
+    for (let left = random.pick([0, 1, 1, 1, 1, 2, 2, 4]); left > 0; left -= 1) {
+      const output = { log: random.pick(this.targets), record: firstOutput + origins.size };
+      origins.set(output.record, attempt);
+      attempt.outputs.push(output);
+      emit(output.log, { bytes: bytesOf(output.record) });
+    }
+    this.#world.say(() => `${this.name} gets ${JSON.stringify(attempt)}`);
+  }
+}
