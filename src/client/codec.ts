@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Call } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
+import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
 
 /** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
 export interface LogRecord<Json = unknown> {
@@ -12,7 +13,10 @@ export interface LogRecord<Json = unknown> {
   readonly headers: Readonly<Record<string, string>>;
   /** The value; `undefined` if the record is a text or bytes. */
   readonly json: Json;
-  /** The value as it was written, if the record is JSON. It keeps numbers that are too large for `json`. */
+  /**
+   * The value as it was written, if the record is JSON. It keeps numbers that are too large for `json`. It is
+   * not enumerable, so `{ ...record }` leaves it out.
+   */
   readonly jsonText?: string;
   /** The text, if the record is one. */
   readonly data?: string;
@@ -25,16 +29,43 @@ interface WithHeaders {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. */
+/**
+ * A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. `jsonText`
+ * is a JSON value that is stored as it is written, such as `'{"id":674342688083283970}'`.
+ */
 export type RecordInput<Json = unknown> = WithHeaders &
   (
     | { readonly json: Json }
+    | { readonly jsonText: string }
     | (unknown extends Json ? { readonly data: string } | { readonly bytes: Uint8Array } : never)
   );
 
 /** A record as the API gives it. */
-export interface WireRecord extends Omit<LogRecord, "bytes"> {
+export interface WireRecord extends Omit<LogRecord, "bytes" | "jsonText"> {
   readonly base64?: string;
+  /** Finds the text of `json` in the answer that the record came in. */
+  findText?: () => string | undefined;
+}
+
+/** Parses an answer that may have `records`. Its text is scanned only if somebody asks for a `jsonText`. */
+export function parseWithRecords<Answer>(text: string): Answer {
+  const answer = JSON.parse(text);
+  const records: readonly WireRecord[] = Array.isArray(answer?.records) ? answer.records : [];
+  let texts: readonly string[] | undefined;
+  records.forEach((record, at) => {
+    record.findText = () => {
+      texts ??= partsOf(memberOf(text, "records") ?? "");
+      return memberOf(texts[at], "json");
+    };
+  });
+  return answer;
+}
+
+/** Parses a single record. */
+export function parseRecord(text: string): WireRecord {
+  const record: WireRecord = JSON.parse(text);
+  record.findText = () => memberOf(text, "json");
+  return record;
 }
 
 /** The state of an application at a position in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
@@ -97,7 +128,18 @@ export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): s
   return encoded(record as Partial<LogRecord>);
 }
 
-const jsonOf = (record: object): unknown => ("json" in record ? record.json : undefined);
+/** Throws a `TypeError` unless a `jsonText` is exactly one value. Otherwise it could add records to a batch. */
+function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers">): unknown {
+  if (record.json !== undefined || record.jsonText === undefined) return record.json;
+  const rule = "jsonText must be the text of one JSON value, in well-formed Unicode.";
+  if (typeof record.jsonText !== "string" || /\p{Surrogate}/u.test(record.jsonText))
+    throw new TypeError(rule);
+  try {
+    return JSON.parse(record.jsonText);
+  } catch (cause) {
+    throw new TypeError(rule, { cause });
+  }
+}
 
 /** Decodes records that were read. Throws the problem `invalid-value`. */
 export async function decode<Out>(
@@ -132,17 +174,27 @@ export async function* decodePages<Out>(
  * here, because the API's refusal would use other field names.
  */
 function encoded(record: Partial<LogRecord>): string {
-  const { json, data, bytes, headers } = ofOneForm(record, "A record");
-  return JSON.stringify({ json, data, base64: bytes && toBase64(bytes), headers });
+  const { data, bytes, headers } = record;
+  ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
+  const json = jsonTextOf(record);
+  if (json === undefined) return JSON.stringify({ data, base64: bytes && toBase64(bytes), headers });
+  return `{"json":${json}${headers === undefined ? "" : `,"headers":${JSON.stringify(headers)}`}}`;
 }
 
-function ofOneForm(value: Partial<LogRecord>, called: string): Partial<LogRecord> {
+function ofOneForm<T extends Partial<Record<"json" | "data" | "bytes", unknown>>>(
+  value: T,
+  called: string,
+): T {
   if ([value.json, value.data, value.bytes].filter((form) => form !== undefined).length === 1) return value;
   throw new TypeError(`${called} needs exactly one of json, data and bytes.`);
 }
 
-function decoded<Out>({ base64, ...record }: WireRecord, json: Out): LogRecord<Out> {
-  return base64 === undefined ? { ...record, json } : { ...record, json, bytes: fromBase64(base64) };
+function decoded<Out>(record: WireRecord, json: Out): LogRecord<Out> {
+  const { seq, timestamp, headers, data, base64, findText } = record;
+  if (data !== undefined) return { seq, timestamp, headers, data, json };
+  if (base64 !== undefined) return { seq, timestamp, headers, json, bytes: fromBase64(base64) };
+  const plain = { seq, timestamp, headers, json };
+  return findText === undefined ? plain : withJsonText(plain, findText);
 }
 
 async function parsed<Out>(

@@ -3,9 +3,66 @@
  * text of its value, and is passed on by that text.
  */
 
-/** Gives a record its `jsonText`. The field is not enumerable, so it shows in no log line and no comparison. */
-export function withJsonText<R extends object>(record: R, text: () => string): R {
-  return Object.defineProperty(record, "jsonText", { get: text });
+/** Makes a subclass add its private fields to an existing object. */
+class Existing {
+  constructor(target: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: the returned object is the subclass's `this`
+    return target;
+  }
+}
+
+/**
+ * Lets all records share one getter, and still be plain objects, as Workers RPC needs. A getter for each
+ * record, or a `WeakMap`, would slow down every reader.
+ */
+class LazyText extends Existing {
+  readonly #text: () => string | undefined;
+
+  constructor(record: object, text: () => string | undefined) {
+    super(record);
+    this.#text = text;
+  }
+
+  /** A proxy of a record has no private fields. */
+  static get(this: object): string | undefined {
+    // biome-ignore lint/complexity/noThisInStatic: `this` is the record
+    return #text in this ? this.#text() : undefined;
+  }
+}
+
+const lazyText = { get: LazyText.get };
+
+/** Gives a record its `jsonText`. It is not enumerable, so it shows in no log line and no comparison. */
+export function withJsonText<R extends object>(record: R, text: () => string | undefined): R {
+  Object.defineProperty(new LazyText(record, text), "jsonText", lazyText);
+  return record;
+}
+
+/** The texts of an array's items, or of an object's names and values in turn. `json` must be valid. */
+export function partsOf(json: string): string[] {
+  const parts: string[] = [];
+  let depth = 0;
+  let start = 0;
+  for (let at = 0; at < json.length; at += 1) {
+    const character = json.charAt(at);
+    if (depth === 1 && ",:]}".includes(character)) parts.push(json.slice(start, at).trim());
+    if (depth === 0 || (depth === 1 && ",:".includes(character))) start = at + 1;
+    if (character === '"') at = closingQuote(json, at);
+    else if (character === "[" || character === "{") depth += 1;
+    else if (character === "]" || character === "}") depth -= 1;
+  }
+  return parts[0] === "" ? [] : parts;
+}
+
+function closingQuote(json: string, opening: number): number {
+  let at = opening + 1;
+  while (at < json.length && json[at] !== '"') at += json[at] === "\\" ? 2 : 1;
+  return at;
+}
+
+/** The text of a member of an object that the API has sent. */
+export function memberOf(json: string | undefined, name: string): string | undefined {
+  return partsOf(json ?? "").find((_, at, parts) => at % 2 === 1 && parts[at - 1] === `"${name}"`);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { advanced } from "../core/soft-invariant.ts";
-import type { WireRecord } from "./codec.ts";
+import { parseRecord, type WireRecord } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";
 import { piecesOf } from "./failure.ts";
@@ -311,7 +311,7 @@ function updatesOf(events: string): readonly Update[] {
   let name = "";
   for (const line of events.split("\n")) {
     if (line.startsWith("event: ")) name = line.slice(7);
-    else if (line.startsWith("data: ") && name === "record") records.push(JSON.parse(line.slice(6)));
+    else if (line.startsWith("data: ") && name === "record") records.push(parseRecord(line.slice(6)));
   }
   return isLogEnd(name) ? [records, name] : [records];
 }

@@ -1,4 +1,10 @@
-import type { LogRecord, Snapshot, WireRecord, WireSnapshot } from "./codec.ts";
+import {
+  type LogRecord,
+  parseWithRecords,
+  type Snapshot,
+  type WireRecord,
+  type WireSnapshot,
+} from "./codec.ts";
 import type { Call, Connection, Query } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
@@ -94,7 +100,7 @@ export const recordsQuery = (connection: Connection, consistency: ReadOptions["c
 export function wirePage(connection: Connection, path: string, options: PageOptions): Promise<WirePage> {
   const call = callOf(connection, path, "application/json", options);
   return connection.request(call, ({ text, headers }) => {
-    const page = JSON.parse(text) as WirePage;
+    const page = parseWithRecords<WirePage>(text);
     if (!Array.isArray(page.records)) throw new TypeError("It is not a page.");
     const ttl = headers.get("Timberline-TTL");
     return { ...page, ...hintIn(headers), ...(ttl !== null && { ttlS: Number(ttl) }) };

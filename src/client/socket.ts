@@ -1,4 +1,4 @@
-import { toBase64Url } from "./codec.ts";
+import { parseWithRecords, toBase64Url } from "./codec.ts";
 import type { Connection, Query } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
@@ -105,7 +105,7 @@ export class Socket<Message> {
         this.#wake = resolve;
       });
     const text = this.#waiting.shift();
-    return text === undefined ? null : JSON.parse(text);
+    return text === undefined ? null : parseWithRecords<Message>(text);
   }
 
   /** Closes the socket, also while it connects. Queued messages are dropped. */

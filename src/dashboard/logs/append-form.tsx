@@ -67,12 +67,16 @@ function useWaiting(): string {
 
 /** Throws if the value is not JSON, or a line is not a header. */
 function recordIn({ form, value = "", headers = "" }: Fields): RecordInput {
-  return { headers: headersIn(headers), ...(form === "json" ? { json: jsonIn(value) } : { data: value }) };
+  return {
+    headers: headersIn(headers),
+    ...(form === "json" ? { jsonText: checkedJson(value) } : { data: value }),
+  };
 }
 
-function jsonIn(text: string): unknown {
+function checkedJson(text: string): string {
   try {
-    return JSON.parse(text);
+    JSON.parse(text);
+    return text;
   } catch (error) {
     throw new Error(`This is not JSON. ${error instanceof Error ? error.message : ""}`);
   }

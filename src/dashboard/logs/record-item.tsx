@@ -3,6 +3,7 @@ import type { LogRecord } from "../../client/codec.ts";
 import type { DeadLetter } from "../../client/handler.ts";
 import { size, visible, visibleLines } from "../../client/wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
+import { formatJson } from "./format-json.ts";
 import { LogLink } from "./names.tsx";
 
 /** The most characters of a value in its line. */
@@ -65,9 +66,9 @@ function Whole({ record, comesIntoView }: WholeProps) {
   const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers);
-  const { json, text: line } = record;
+  const { jsonText, text: line } = record;
   const text = useMemo(
-    () => (json === undefined ? line : visibleLines(JSON.stringify(json, null, 2))),
+    () => (jsonText === undefined ? line : visibleLines(formatJson(jsonText, "  "))),
     [record],
   );
   useLayoutEffect(() => {
@@ -100,10 +101,10 @@ function Whole({ record, comesIntoView }: WholeProps) {
 }
 
 /** Gives the value to the person as a file, byte for byte. */
-function save({ seq, json, data, bytes }: LogRecord): void {
+function save({ seq, jsonText = "", data, bytes }: LogRecord): void {
   const ending = bytes !== undefined ? "bin" : data !== undefined ? "txt" : "json";
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([bytes ?? data ?? JSON.stringify(json)]));
+  link.href = URL.createObjectURL(new Blob([bytes ?? data ?? jsonText]));
   link.download = `record-${seq}.${ending}`;
   link.click();
   URL.revokeObjectURL(link.href);
@@ -123,10 +124,11 @@ export interface ShownRecord extends LogRecord {
 }
 
 export function shownOf(record: LogRecord): ShownRecord {
-  const { json, data, bytes } = record;
+  const { json, jsonText = JSON.stringify(json), data, bytes } = record;
   return {
     ...record,
-    text: visibleLines(data ?? (bytes === undefined ? JSON.stringify(json) : hexOf(bytes))),
+    jsonText,
+    text: visibleLines(data ?? (bytes === undefined ? formatJson(jsonText) : hexOf(bytes))),
   };
 }
 
