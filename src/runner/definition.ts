@@ -2,6 +2,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
+import { HANDLER_NAME } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
 
 /** Which records a handler gets, and what happens if it fails. */
@@ -93,7 +94,7 @@ export function define(
     check(isInRange, `${option} must be a whole number from ${min} to ${max}`);
     return value;
   };
-  check(/^[A-Za-z0-9][\w.-]{0,63}$/.test(name), "a name has up to 64 letters, digits and ._-");
+  check(HANDLER_NAME.test(name), "a name has up to 64 letters, digits and ._-");
   const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
   check(isPattern, "logs must be a log's name, in which whole parts between slashes may be * or **");
   // At the top level of a Worker, `new Date()` is the year 1970.

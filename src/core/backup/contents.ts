@@ -1,5 +1,6 @@
+import type { Control } from "../handlers/state.ts";
 import { batchOf } from "../log/entry-codec.ts";
-import { systemLogs, TENANTS_LOG } from "../log/limits.ts";
+import { HANDLERS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   CONSUMER_PREFIX,
@@ -22,6 +23,7 @@ import {
 } from "../log/types.ts";
 import { type FoundLog, type Span, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
+import { type Extent, type FoundHandlers, handlersIn, mergedControls } from "./handlers.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
 import {
   type End,
@@ -42,6 +44,8 @@ export interface Contents {
   readonly logs: readonly FoundLog[];
   /** The newest stored limits of tenants. */
   readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
+  /** The newest control of each handler, by name. */
+  readonly controls: ReadonlyMap<string, Control>;
   /** What a salvage could not read, with the name of the shard. */
   readonly losses: readonly (Loss & { readonly shard: string })[];
 }
@@ -53,8 +57,8 @@ type Shards = ReadonlyMap<string, WholeShard>;
 export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
- * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs and consumers, not for
- * records or snapshots.
+ * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs,
+ * consumers and the state of handlers, not for records or snapshots.
  */
 export async function contentsOf(sections: AsyncIterable<Section>, until: RestorePoint): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();
@@ -86,8 +90,13 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   const limits = [...(counted.find(({ name }) => name === TENANTS_LOG)?.metadata ?? [])]
     .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
+  const handlers = new Map<string, FoundHandlers>();
+  for (const [shard, { end }] of shards) {
+    const stored = inShards.find((log) => log.shard === shard && log.name === HANDLERS_LOG);
+    if (stored !== undefined) handlers.set(shard, handlersIn(stored.metadata, end.slots));
+  }
   // A log from after the restore point takes no name from another one.
-  const found = new Map(counted.map((incarnation) => [incarnation, incarnation.found(until)]));
+  const found = new Map(counted.map((one) => [one, one.found(until, handlers.get(one.shard))]));
   const named = newestOf(
     counted.filter((incarnation) => found.get(incarnation) !== null),
     shards,
@@ -98,7 +107,8 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
-  return { cluster, shards: [...shards.values()], logs: whole, limits, losses };
+  const controls = mergedControls(handlers.values());
+  return { cluster, shards: [...shards.values()], logs: whole, limits, controls, losses };
 }
 
 /**
@@ -229,7 +239,7 @@ class Incarnation {
   }
 
   /** The log as of the restore point. Null: it is a log of the system, or did not exist yet. */
-  found(until: RestorePoint): FoundLog | null {
+  found(until: RestorePoint, handlers: FoundHandlers | undefined): FoundLog | null {
     const { shard, id, name } = this;
     const state = this.#state;
     if (name === null || state === null || isSystemLog(name)) return null;
@@ -255,6 +265,7 @@ class Incarnation {
       hasLaterChanges: this.#next < Number.POSITIVE_INFINITY,
       closedBy: this.#closedBy,
       consumers: this.#consumers,
+      handlers: handlers?.progress.get(name) ?? new Map(),
       archived: this.#archived,
     };
   }
@@ -279,6 +290,7 @@ export interface Source extends Span {
 
 /** What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the records. */
 export interface Selection {
+  readonly extent: Extent;
   readonly targets: readonly Target[];
   readonly sources: ReadonlyMap<string, Source>;
 }
@@ -297,6 +309,7 @@ export function allLogs({ logs }: Contents): Selection {
     return { log, name: log.name, state, archived: log.archived };
   });
   return {
+    extent: "cluster",
     targets,
     sources: new Map(
       targets.map((target) => [logKey(target.log.shard, target.log.id), { target, ...everything }]),
@@ -319,7 +332,8 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
     const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
     sources.set(logKey(log.shard, id), { target, from: first, until, isInherited: true });
   }
-  return { targets: [target], sources: sources.set(logKey(log.shard, log.id), { target, ...everything }) };
+  sources.set(logKey(log.shard, log.id), { target, ...everything });
+  return { extent: name === from ? "log" : "copy", targets: [target], sources };
 }
 
 /** The archived records that a fork shares with one of its ancestors. */

@@ -1,3 +1,4 @@
+import type { Cursor, Letter } from "../handlers/state.ts";
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
 
 /** A log as it is found in a backup. */
@@ -21,6 +22,8 @@ export interface FoundLog {
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
+  /** The newest state of each handler in the log, by the handler's name. */
+  readonly handlers: ReadonlyMap<string, FoundProgress>;
   /** The index of the row that holds its snapshot; null: it has none. */
   readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */
@@ -29,6 +32,12 @@ export interface FoundLog {
   readonly denseFrom: number;
   /** Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them. */
   readonly hasGap?: true;
+}
+
+/** The state of one handler in one log. Letters are listed by id. */
+export interface FoundProgress {
+  cursor: Cursor;
+  readonly letters: Map<string, Letter>;
 }
 
 /** Records of a log, `until` exclusive. */

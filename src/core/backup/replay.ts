@@ -1,3 +1,4 @@
+import { EARLIER_INCARNATION } from "../handlers/restore.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
@@ -15,6 +16,7 @@ import {
 } from "../log/types.ts";
 import { logKey, type Selection, type Source, type Target } from "./contents.ts";
 import { BackupError } from "./frames.ts";
+import { type Extent, handlerSteps } from "./handlers.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
@@ -50,7 +52,7 @@ export async function* stepsOf(
   for (const target of selection.targets) yield* replay.reach(target);
   if (selection.targets.some(({ log }) => log.snapshotRow !== null))
     yield* pass(read(), (shard, row) => replay.snapshot(shard, row));
-  for (const target of selection.targets) yield* replay.finish(target);
+  for (const target of selection.targets) yield* replay.finish(target, selection.extent);
 }
 
 /** Reads a backup once, and gives the steps for each of its rows. */
@@ -140,13 +142,16 @@ class Replay {
     yield* this.#skip(target, target.log.tail);
   }
 
-  *finish(target: Target): Generator<RestoreCommand> {
+  *finish(target: Target, extent: Extent): Generator<RestoreCommand> {
     const { log, state } = target;
     const { tail, timestamp, deleted, hasLaterChanges } = log;
     // This log was being restored when it was backed up, so it has only a part of its records.
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
+    for (const step of handlerSteps(log, extent)) yield this.#step(target, step);
+    // A handler may have yet to note that it has missed these records.
+    const expired = extent === "cluster" && state.expired && { ...state.expired, log: EARLIER_INCARNATION };
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
     const settings = settingsOf({ ...state, ...forever });
     // What happened after the restore point does not count.
@@ -155,7 +160,14 @@ class Replay {
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
     const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken: state.fencingToken };
     const producer = hasLaterChanges ? null : log.closedBy;
-    yield this.#step(target, { kind: "finish", tail, state: last, timestamp, producer, deleted });
+    yield this.#step(target, {
+      kind: "finish",
+      tail,
+      state: expired ? { ...last, expired } : last,
+      timestamp,
+      producer,
+      deleted,
+    });
   }
 
   /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */

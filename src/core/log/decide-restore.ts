@@ -1,3 +1,5 @@
+import { restoredEntry } from "../handlers/restore.ts";
+import { blankCursor, type Cursor, decodeValue, keys } from "../handlers/state.ts";
 import { metadataChange } from "./decide-metadata.ts";
 import {
   alteration,
@@ -11,6 +13,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
+import { HANDLERS_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
 import { holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
@@ -21,10 +24,12 @@ import {
   type BeginStep,
   type ConsumerStep,
   type FinishStep,
+  type HandlerStep,
   type LogEntry,
   type LogState,
   type ProducerTuple,
   type RestoreCommand,
+  type RestoreStep,
   type Seq,
   type SkipStep,
   toSeq,
@@ -56,9 +61,21 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       return restoreConsumer(step, subject);
     case "snapshot":
       return restoreAppSnapshot(step, subject);
+    case "letter":
+    case "cursor":
+      return restoreHandler(step, { ...subject, now });
     case "finish":
       return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
+}
+
+/** Whether a step writes the state of a handler, and so to `HANDLERS_LOG`. */
+export const isHandlerStep = (step: RestoreStep): step is HandlerStep => "handler" in step;
+
+/** The bytes of the records or the value in a step. */
+export function stepBytes(step: RestoreStep): number {
+  if ("value" in step) return step.value.length;
+  return step.kind === "batch" ? step.records.length : 0;
 }
 
 const progress = (tail: Seq, whole = false): Decision => answer({ kind: "restored", tail, whole });
@@ -172,6 +189,22 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   const { seq: tail } = subject.tail;
   if (step.before > tail) return refuse({ reason: "beyond-tail", tail });
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
+}
+
+/** Writes to `HANDLERS_LOG`. A single log may bring the state of a handler that this cluster does not have. */
+function restoreHandler(step: HandlerStep, { incarnation, tail, view, now }: Subject): Decision {
+  const handlers = view.incarnation(HANDLERS_LOG);
+  if (handlers === null || view.metadata(handlers.id, keys.control(step.handler)) === null)
+    return progress(tail.seq);
+  const stored = view.metadata(handlers.id, keys.cursor(step.handler, incarnation.name));
+  const present = stored === null ? blankCursor : decodeValue<Cursor>(stored.value);
+  // An earlier run has got this far, and an operator may have closed letters since.
+  if (present.log === incarnation.id) return progress(tail.seq);
+  if (step.kind === "cursor" && step.isCurrent && decodeValue<Cursor>(step.value).position > tail.seq)
+    return refuse({ reason: "beyond-tail", tail: tail.seq });
+  const [key, value] = restoredEntry(step, present, incarnation, now);
+  const subject = { incarnation: handlers, tail: view.tail(handlers.id), view, now };
+  return proposed(metadataChange(subject, key, value), tail.seq);
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {

@@ -21,9 +21,6 @@ export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: numbe
 /** The prefix of the keys of a log's consumers. */
 export const CONSUMER_PREFIX = "c:";
 
-/** A handler's cursor is the consumer with this mark before the handler's name. No client can choose such a name. */
-export const HANDLER_MARK = "#";
-
 export const consumerKey = (consumer: string): string => `${CONSUMER_PREFIX}${consumer}`;
 
 const consumerCodec = tuple<StoredConsumer>({

@@ -280,7 +280,14 @@ export interface RestoreCommand {
 }
 
 /** The steps, in the order in which a log needs them. */
-export type RestoreStep = BeginStep | BatchStep | SkipStep | ConsumerStep | AppSnapshotStep | FinishStep;
+export type RestoreStep =
+  | BeginStep
+  | BatchStep
+  | SkipStep
+  | ConsumerStep
+  | AppSnapshotStep
+  | HandlerStep
+  | FinishStep;
 
 /** Creates the log, unless the same file has created it. */
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {
@@ -313,6 +320,27 @@ export interface AppSnapshotStep extends AppSnapshot {
   readonly kind: "snapshot";
 }
 
+/** The state of a handler in the log: first its letters, then its cursor. */
+export type HandlerStep = LetterStep | CursorStep;
+
+interface LetterStep {
+  readonly kind: "letter";
+  readonly handler: string;
+  /** An encoded `Letter`. */
+  readonly value: Uint8Array;
+}
+
+interface CursorStep {
+  readonly kind: "cursor";
+  readonly handler: string;
+  /** An encoded `Cursor`. */
+  readonly value: Uint8Array;
+  /** Whether the cursor is for the incarnation that is being restored. */
+  readonly isCurrent: boolean;
+  /** Whether the outbox's targets come from the same backup, and so still know its producer. */
+  readonly hasTargets: boolean;
+}
+
 /** The log is whole, and gets the rest of its state. */
 export interface FinishStep {
   readonly kind: "finish";
@@ -329,7 +357,7 @@ export interface FinishStep {
 
 /** The part of the state that is set last, because it could refuse or trim the records of the earlier steps. */
 type FinalState = Partial<Settings> &
-  Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq">;
+  Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq" | "expired">;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
 export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | SetMetadataEntry | ArchiveEntry;

@@ -5,6 +5,7 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
 import { handles, positioned, positionOf, type Source } from "../../core/handlers/plan.ts";
+import { restoredControl } from "../../core/handlers/restore.ts";
 import { type Control, keys, logOfLetter } from "../../core/handlers/state.ts";
 import type {
   HandlerAnswer,
@@ -41,8 +42,8 @@ export function operate(deps: Target["deps"], store: HandlerStore, request: Hand
   if (operation.kind === "delete") return handler ? refused("handler-in-use") : deleteSome(store, name);
   const control = store.control(name)?.value;
   if (operation.kind === "restore") {
-    const isRepeat = String(control?.secrets) === String(operation.control.secrets);
-    return written(isRepeat || store.write(keys.control(name), operation.control));
+    const restored = restoredControl(control, operation.control);
+    return written(restored === null || store.write(keys.control(name), restored));
   }
   if (control === undefined) return refused("handler-not-found");
   if ("at" in operation && operation.at < control.changedAt) return refused("overtaken");

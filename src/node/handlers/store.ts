@@ -151,7 +151,7 @@ export class HandlerStore {
     return isWritten;
   }
 
-  /** A restore writes letters without this class, so its end calls for a new count. */
+  /** A restore writes letters without this class, so they must be counted again. */
   forgetLetterCounts(): void {
     this.#letterCounts.clear();
     this.#countedUntil = this.slots.until;

@@ -1,3 +1,4 @@
+import { stepBytes } from "../../core/log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
@@ -128,8 +129,7 @@ export function payloadBytes(command: Command): number {
     case "snapshot":
       return command.value.byteLength;
     case "restore":
-      if (command.step.kind === "snapshot") return command.step.value.byteLength;
-      return command.step.kind === "batch" ? command.step.records.byteLength : 0;
+      return stepBytes(command.step);
     case "trim":
     case "close":
     case "fence":

@@ -1,8 +1,10 @@
 import { decide, isOvertaken } from "../../core/log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-append.ts";
+import { isHandlerStep } from "../../core/log/decide-restore.ts";
 import type { Proposal } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
 import { formatOf } from "../../core/log/format-of.ts";
+import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
 import { autoCreates } from "../../core/log/state.ts";
@@ -82,7 +84,11 @@ function serveAs(
   const { lastIndex } = deps.raft.state;
   const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
   const decision = decide(command, deps.logs, deps.host.now(), beganAt, scope);
-  if (decision.kind === "propose") return propose(deps, command.name, decision, recipients);
+  if (decision.kind === "propose") {
+    const isOfHandler = command.kind === "restore" && isHandlerStep(command.step);
+    if (isOfHandler) deps.handlers.store?.forgetLetterCounts();
+    return propose(deps, isOfHandler ? HANDLERS_LOG : command.name, decision, recipients);
+  }
   const lack =
     decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
   if (lack) return failAll(deps, lack, recipients);

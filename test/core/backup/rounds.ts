@@ -69,7 +69,7 @@ export function take(
   steps: readonly RestoreCommand[],
   { now = 9_000, between = (): void => undefined } = {},
 ): void {
-  for (const step of restoreCommands(new Uint8Array(pack(steps)))) {
+  for (const step of restoreCommands(new Uint8Array(pack(steps))) as RestoreCommand[]) {
     between();
     const last = lastIndex(storage);
     const decision = decide(step, storage.view(last), now);

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import { type LogRecord, recordBytes } from "../../../core/log/records.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
-import { isProducerId } from "../../../protocol/http/producer-id.ts";
+import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
 import { Failure } from "../failure.ts";
 import { type ImportFormat, type Line, memberText, parsedRecord } from "../files/records.ts";
 
@@ -18,7 +18,7 @@ const recordLine = z.object({
   timestamp: natural.optional(),
   producer: z
     .object({
-      id: z.string().refine(isProducerId, "is not the name of a producer"),
+      id: z.string().refine(isStoredProducerId, "is not the name of a producer"),
       epoch: natural,
       seq: natural,
     })

@@ -9,7 +9,7 @@ import { exitCodes, Failure, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { answer, resumable, withProgress } from "../output.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
-import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
+import { assertRestored, sendControls, sendSteps, tailsOf } from "./send-steps.ts";
 
 interface RestoreOptions {
   readonly verify?: true;
@@ -40,10 +40,13 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
   const steps = stepsOf(() => sectionsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
+  const controls = log === undefined ? contents.controls : [];
   await resumable(async () => {
+    await sendControls(connection, controls, "begin");
     await withProgress("Restoring", (progress) => sendSteps(connection, steps, progress, found.records));
     if (log === undefined)
       for (const [prefix, limits] of contents.limits) await timberline.cluster().limit(prefix, limits);
+    await sendControls(connection, controls, "end");
   });
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);

@@ -3,6 +3,9 @@ import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { pause } from "../../../client/pause.ts";
 import type { Timberline } from "../../../client/timberline.ts";
+import { controlAt } from "../../../core/handlers/restore.ts";
+import type { Control } from "../../../core/handlers/state.ts";
+import { stepBytes } from "../../../core/log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../core/log/limits.ts";
 import { pack } from "../../../core/log/packed.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
@@ -46,14 +49,7 @@ export async function sendSteps(
   };
   for await (const commands of requestsOf(steps)) {
     for (let left = commands; left.length > 0; ) {
-      const call = {
-        method: "POST",
-        path: "cluster/restore",
-        headers: { "Content-Type": "application/vnd.timberline.restore" },
-        body: new Uint8Array(pack(left)),
-        isRepeatable: true,
-      };
-      const partly = await send(call, performance.now() + fullMs);
+      const partly = await send(callWith(left), performance.now() + fullMs);
       left = left.slice(partly?.done ?? left.length);
     }
     done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
@@ -61,14 +57,37 @@ export async function sendSteps(
   }
 }
 
+/** Sends the controls of handlers. Between the two phases of a restore the handlers are paused. */
+export async function sendControls(
+  connection: Connection,
+  controls: Iterable<readonly [handler: string, Control]>,
+  phase: "begin" | "end",
+): Promise<void> {
+  for (const [handler, control] of controls)
+    await connection.json(callWith([{ kind: "control", handler, control: controlAt(phase, control) }]));
+}
+
+const callWith = (commands: readonly object[]): Call => ({
+  method: "POST",
+  path: "cluster/restore",
+  headers: { "Content-Type": "application/vnd.timberline.restore" },
+  body: new Uint8Array(pack(commands)),
+  isRepeatable: true,
+});
+
+/**
+ * Shards take the steps of a request side by side. A cursor or a whole log can lead to an output, which would
+ * create its target if that has not begun yet. So those steps never share a request with an earlier `begin`.
+ */
 async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
   let commands: RestoreCommand[] = [];
   let bytes = 0;
   for await (const command of steps) {
     const { step } = command;
-    const more =
-      step.kind === "batch" ? step.records.length : step.kind === "snapshot" ? step.value.length : 0;
-    if (commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax)) {
+    const more = stepBytes(step);
+    const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax);
+    const mayEmit = step.kind === "cursor" || step.kind === "finish";
+    if (isFull || (mayEmit && commands.some((earlier) => earlier.step.kind === "begin"))) {
       yield commands;
       commands = [];
       bytes = 0;

@@ -1,7 +1,8 @@
+import type { Control } from "../../../core/handlers/state.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
-import { execute, leftMs, type RequestContext } from "../../../routing/context.ts";
+import { execute, inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
 /** The most rounds of one request, and the most calls of a round. A Worker may make only 1,000 calls. */
@@ -99,4 +100,10 @@ async function sendToShard(
     return commands.slice(at);
   }
   return [];
+}
+
+/** Gives each shard the control of a handler. Throws the problems of `Router.toLeader`. */
+export async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
+  const request = { kind: "handler", handler, operation: { kind: "restore", control } } as const;
+  await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
 }

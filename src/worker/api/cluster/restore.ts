@@ -1,30 +1,26 @@
 import {
   APP_SNAPSHOT_BYTES_MAX,
   ENTRY_BYTES_MAX,
-  EXPIRES_AT_MAX,
   LOG_NAME_LENGTH_MAX,
   RESTORE_STEPS_MAX,
-  RESTORED_SEQ_MAX,
   TOKEN_LENGTH_MAX,
   TTL_SECONDS_MAX,
   WRITER_SEQ_LENGTH_MAX,
 } from "../../../core/log/limits.ts";
-import { HANDLER_MARK } from "../../../core/log/metadata.ts";
-import { CodecError, unpack } from "../../../core/log/packed.ts";
-import { BatchReader } from "../../../core/log/records.ts";
 import { mapSettings } from "../../../core/log/settings.ts";
-import { type RestoreCommand, toSeq } from "../../../core/log/types.ts";
+import type { RestoreCommand } from "../../../core/log/types.ts";
 import { assertAllowed } from "../../../protocol/auth/grant.ts";
 import { isMediaType } from "../../../protocol/http/media-type.ts";
-import { consumerName, fencingToken, logName, producerId } from "../../../protocol/http/parameters.ts";
-import { decodeText, isUtf8, parseJson } from "../../../protocol/http/parse-json.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { consumerName, fencingToken, logName } from "../../../protocol/http/parameters.ts";
+import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { binary, json, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { settingInputs } from "../logs/schemas.ts";
-import { takeSteps } from "./restore-steps.ts";
+import { controlInput, cursorStep, expired, letterStep } from "./restore-handlers.ts";
+import { restoreControl, takeSteps } from "./restore-steps.ts";
+import { isBatch, natural, seq, time, unpacked } from "./restore-values.ts";
 
 const partlyDone = z
   .object({ done: z.int().describe("How many of the first steps are done. At least one is.") })
@@ -58,7 +54,12 @@ export const restoreLogs = route({
     204: { description: "All steps are done." },
   },
   async handle({ c, grant, context }) {
-    const commands = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
+    const given = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
+    if (given[0]?.kind === "control") {
+      await restoreControl(await context(), given[0].handler, given[0].control);
+      return c.body(null, 204);
+    }
+    const commands: readonly RestoreCommand[] = given.filter((one) => one.kind === "restore");
     for (const { name, step } of commands)
       if (step.kind === "finish" && step.state.public) assertAllowed(grant, "read", name);
     const done = await takeSteps(await context(), commands);
@@ -69,13 +70,11 @@ export const restoreLogs = route({
 /** The largest body. It has room for the largest batch. */
 export const RESTORE_BODY_BYTES_MAX = 2 * ENTRY_BYTES_MAX;
 
-const natural = z.int().min(0);
-const seq = natural.max(RESTORED_SEQ_MAX).transform(toSeq);
-const time = natural.max(EXPIRES_AT_MAX);
 const bound = natural.nullable();
 const text = z.string().refine((value) => value.isWellFormed(), "must be well-formed Unicode");
 /** An origin names a file, a moment, and maybe a log. */
 const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
+const producerId = z.string().refine(isStoredProducerId, "must be the id of a producer");
 const producer = z.strictObject({ id: producerId, epoch: natural, seq: natural }).nullable();
 
 const archive = z.strictObject({ afterBytes: bound, afterAgeMs: bound });
@@ -111,11 +110,9 @@ const batch = z
     "has damaged records",
   );
 
-const handlerCursor = z.string().regex(new RegExp(`^${HANDLER_MARK}[\\w.-]{1,64}$`));
-
 const consumer = z.strictObject({
   kind: z.literal("consumer"),
-  consumer: consumerName.or(handlerCursor),
+  consumer: consumerName,
   position: seq,
 });
 
@@ -142,6 +139,7 @@ const finish = z.strictObject({
     closedBy: producer,
     fencingToken: fencingToken.nullable(),
     writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
+    expired: expired.exactOptional(),
     ...settings,
   }),
   timestamp: time,
@@ -155,97 +153,28 @@ const command = z.strictObject({
   kind: z.literal("restore"),
   name: logName,
   from: origin,
-  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, snapshot, finish]),
+  step: z.discriminatedUnion("kind", [
+    begin,
+    batch,
+    skip,
+    consumer,
+    snapshot,
+    letterStep,
+    cursorStep,
+    finish,
+  ]),
 });
-const commands = z.array(command).max(RESTORE_STEPS_MAX);
+const commands = z
+  .array(z.discriminatedUnion("kind", [command, controlInput]))
+  .max(RESTORE_STEPS_MAX)
+  .refine(
+    (all) => all.length === 1 || all.every(({ kind }) => kind === "restore"),
+    "a control must come alone",
+  );
 
 /** The steps in a body: MessagePack, as `pack` gives it. Throws the problem `invalid-body`. */
-export function restoreCommands(body: Uint8Array): readonly RestoreCommand[] {
+export function restoreCommands(body: Uint8Array): z.output<typeof commands> {
   const parsed = commands.safeParse(unpacked(body));
   if (!parsed.success) throw invalidBody(parsed.error.issues);
   return parsed.data;
-}
-
-/** The most members of all arrays and maps in a body. A step has fewer than 100. Each needs much memory when decoded. */
-const membersMax = 100 * RESTORE_STEPS_MAX;
-
-function unpacked(body: Uint8Array): readonly unknown[] {
-  if (membersIn(body) > membersMax) throw new Problem("invalid-body", "The body has too many values.");
-  try {
-    return unpack(body);
-  } catch (cause) {
-    if (!(cause instanceof CodecError)) throw cause;
-    throw new Problem("invalid-body", `The body can't be read: ${cause.message}.`, { cause });
-  }
-}
-
-/** Whether bytes are a stored batch of `count` records. */
-function isBatch(records: Uint8Array, count: number): boolean {
-  try {
-    const reader = new BatchReader(records);
-    if (reader.left !== count) return false;
-    while (reader.next()) if (!isSound(reader)) return false;
-    return true;
-  } catch (error) {
-    if (error instanceof CodecError || error instanceof RangeError) return false;
-    throw error;
-  }
-}
-
-/** Whether readers can decode a record: its value must match its format, and no header name may occur twice. */
-function isSound(reader: BatchReader): boolean {
-  const headers = reader.headers();
-  if (new Set(headers.map(([name]) => name)).size < headers.length) return false;
-  if (reader.format === "binary") return true;
-  const value = reader.value();
-  return isUtf8(value) && (reader.format === "text" || isJson(value));
-}
-
-function isJson(value: Uint8Array): boolean {
-  try {
-    parseJson(decodeText(value));
-    return true;
-  } catch (error) {
-    if (error instanceof Problem) return false;
-    throw error;
-  }
-}
-
-/** Turns a table of number → first bytes (of MessagePack values) into a map of first byte → number. */
-const byFirstByte = (firsts: Readonly<Record<number, readonly number[]>>): ReadonlyMap<number, number> =>
-  new Map(Object.entries(firsts).flatMap(([entry, all]) => all.map((first) => [first, Number(entry)])));
-
-/** How many bytes hold the length of a value. Short values have their length in their first byte. */
-const lengthBytes = byFirstByte({
-  1: [0xc4, 0xc7, 0xd9],
-  2: [0xc5, 0xc8, 0xda, 0xdc, 0xde],
-  4: [0xc6, 0xc9, 0xdb, 0xdd, 0xdf],
-});
-
-/** The bytes of a number or an extension that its length does not count. */
-const fixedBytes = byFirstByte({
-  1: [0xc7, 0xc8, 0xc9, 0xcc, 0xd0],
-  2: [0xcd, 0xd1, 0xd4],
-  3: [0xd5],
-  4: [0xca, 0xce, 0xd2],
-  5: [0xd6],
-  8: [0xcb, 0xcf, 0xd3],
-  9: [0xd7],
-  17: [0xd8],
-});
-
-/** How many members all arrays and maps in MessagePack claim to have. Nothing is decoded, so this needs no memory. */
-export function membersIn(bytes: Uint8Array): number {
-  let members = 0;
-  for (let at = 0; at < bytes.length; ) {
-    const first = bytes[at++] ?? 0;
-    const isShortContainer = first >= 0x80 && first <= 0x9f;
-    const isShortText = first >= 0xa0 && first <= 0xbf;
-    let length = isShortContainer ? first & 0x0f : isShortText ? first & 0x1f : 0;
-    for (let left = lengthBytes.get(first) ?? 0; left > 0; left -= 1)
-      length = length * 256 + (bytes[at++] ?? 0);
-    if (isShortContainer || (first >= 0xdc && first <= 0xdf)) members += length;
-    else at += length + (fixedBytes.get(first) ?? 0);
-  }
-  return members;
 }

@@ -1,0 +1,130 @@
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { Timberline } from "../../../src/client/index.ts";
+import { pack, unpack } from "../../../src/core/log/packed.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
+import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { startTimberline } from "../../../src/tools/testing.ts";
+import { Program } from "./program.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "timberline-backup-handlers-"));
+const [first, second] = [join(directory, "first"), join(directory, "second")];
+const worker = join(import.meta.dirname, "../../library/worker/worker-restored.ts");
+const patience = { timeout: 30_000 };
+const names = Array.from({ length: 20 }, (_, at) => `in/${at}`);
+const [low = "", high = ""] = [0, 1].map((half) => names.find((name) => slotOf(name) >> 15 === half));
+
+async function start(vars: Readonly<Record<string, string>>) {
+  const cluster = await startTimberline({ worker, nodes: 1, vars: { FROM: String(Date.now()), ...vars } });
+  const client = new Timberline({ url: cluster.url });
+  const handler = client.handler("copy");
+  const program = new Program(directory, { TIMBERLINE_URL: cluster.url });
+  return {
+    ...cluster,
+    client,
+    handler,
+    program,
+    texts: async (log: string) => (await client.log(log).page()).records.map(({ data }) => data).sort(),
+    reaches: (state: object) => expect.poll(() => handler.get(), patience).toMatchObject(state),
+    async run(...args: string[]) {
+      const { code, stderr } = await program.run(...args);
+      expect(code, stderr).toBe(0);
+    },
+  };
+}
+
+/** The address of a proxy that breaks off a restore when only the handler's own logs are whole. */
+async function interrupting(url: string): Promise<string> {
+  const server = createServer(async (request, response) => {
+    const { method = "GET" } = request;
+    const all = method === "POST" ? (unpack(await buffer(request)) as Partial<RestoreCommand>[]) : [];
+    const kept = all.filter(({ name, step }) => step?.kind !== "finish" || name?.startsWith("in/"));
+    const body = method === "POST" ? new Uint8Array(pack(kept)) : null;
+    const answer = await fetch(url + request.url, { method, body });
+    response.writeHead(kept.length < all.length ? 400 : answer.status).end(await answer.text());
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const original = await start({ SHARDS: "2" });
+afterAll(async () => {
+  await original.stop();
+  rmSync(directory, { recursive: true });
+});
+
+// Both files have a letter and undelivered outputs. The second adds a pause, and a log without a cursor.
+beforeAll(async () => {
+  const { client, handler, reaches, run } = original;
+  for (const name of ["calls", "closed"]) await client.log(name).create();
+  await client.log("closed").close();
+  await client.log(low).append([{ data: "out" }, { data: "broken" }]);
+  await client.log(high).append({ data: "out" });
+  for (const name of ["in/deleted", "in/stuck"]) await client.log(name).append({ data: "closed" });
+  await reaches({ lag: 0, deadLetters: 1, failingLogs: 2, logs: { length: 2 } });
+  await client.log("in/deleted").delete();
+  await client.log("in/stuck").append({ data: "out" });
+  await run("backup", first);
+  await handler.pause();
+  await client.log("in/new").append({ data: "out" });
+  await run("backup", second, "--since", first);
+}, 90_000);
+
+test("a handler goes on in fewer shards, with its start, pause, cursors, letters, outputs and ids", async () => {
+  await using copy = await start({ SHARDS: "1", FIXED: "yes" });
+  await copy.run("restore", first, second);
+  await copy.reaches({ status: "paused", lag: 2, deadLetters: 1 });
+  await copy.client.log("closed").delete();
+  await copy.client.log("closed").create();
+  await copy.handler.resume();
+  await copy.handler.retryDeadLetters();
+  await copy.reaches({ deadLetters: 0, logs: [] });
+  expect(await copy.texts("closed")).toEqual(["in/deleted 0", "in/stuck 0"]);
+  expect(await copy.texts("broken")).toEqual([`${low} 1`]);
+  expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, "in/new 0", "in/stuck 1"].sort());
+
+  const calls = await copy.texts("calls");
+  const { records } = await copy.handler.replay();
+  expect(records).toBe(6);
+  await expect.poll(() => copy.texts("calls"), patience).toHaveLength(calls.length + records);
+  expect(new Set(await copy.texts("calls"))).toEqual(new Set(calls));
+});
+
+test("a handler waits while a restore into more shards is interrupted, and a repeat undoes nothing", async () => {
+  await using copy = await start({ SHARDS: "4", FIXED: "yes" });
+  const interrupted = await copy.program.run("restore", first, "--url", await interrupting(copy.url));
+  expect(interrupted.code).not.toBe(0);
+  await copy.reaches({ status: "paused", lag: 1, deadLetters: 1 });
+  // This call would fail now, because the log `calls` is incomplete.
+  await copy.client.log(high).append({ data: "out" });
+  await copy.run("restore", first);
+  await copy.handler.retryDeadLetters();
+  await copy.reaches({ deadLetters: 0, logs: { length: 2 } });
+  await copy.run("restore", first);
+  await copy.reaches({ status: "failing", lag: 1, deadLetters: 0, logs: { length: 2 } });
+  expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, `${high} 1`].sort());
+  expect(await copy.texts("calls")).toHaveLength(6);
+});
+
+test("a copy of one log from a salvage gets the position, but not the letter", async () => {
+  const file = join(directory, "salvage");
+  await original.run("backup", "--salvage", file);
+  await original.run("restore", file, "--log", low, "--as", "in/copy");
+  await original.client.log("in/copy").append({ data: "out" });
+  const copy = expect.objectContaining({ name: "in/copy", position: 2, lag: 1 });
+  await original.reaches({ deadLetters: 1, logs: expect.arrayContaining([copy]) });
+});
+
+test("emitted records are exported and imported", async () => {
+  const file = join(directory, "out.ndjson");
+  await original.run("export", "out", "-o", file);
+  await original.run("import", "imported", file);
+  expect(await original.texts("imported")).toEqual([`${low} 0`, `${high} 0`].sort());
+});
