@@ -128,7 +128,7 @@ export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): s
   return encoded(record as Partial<LogRecord>);
 }
 
-/** Throws a `TypeError` unless a `jsonText` is exactly one value. Otherwise it could add records to a batch. */
+/** Throws a `TypeError` unless a `jsonText` is one value. Otherwise it could add records to a batch. */
 function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers">): unknown {
   if (record.json !== undefined || record.jsonText === undefined) return record.json;
   const rule = "jsonText must be the text of one JSON value, in well-formed Unicode.";

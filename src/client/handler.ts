@@ -1,7 +1,8 @@
-import { decode, type LogRecord, type WireRecord } from "./codec.ts";
+import { decode, type LogRecord, parseRecord } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerState } from "./handler-state.ts";
+import { memberOf, partsOf } from "./json-text.ts";
 import type { Signalled } from "./options.ts";
 
 /** A record that a handler has given up. It stays open until a retry succeeds, or it is dismissed. */
@@ -125,14 +126,18 @@ export class Handler {
   async *deadLetters(
     options: Omit<DeadLetterOptions, "seq"> = {},
   ): AsyncGenerator<DeadLetter, void, undefined> {
-    type Letters = Page<{ dead_letters: readonly { record: WireRecord | null }[] }>;
     const { log, signal } = options;
     let cursor: string | undefined;
     do {
       const call = { path: `${this.#path}/dead-letters`, query: { log, cursor }, signal };
-      const page = await this.#connection.json<Letters>(call);
-      for (const { record: wire, ...letter } of page.dead_letters) {
-        const [record = null] = await decode(undefined, wire === null ? [] : [wire]);
+      const page = await this.#connection.request(call, ({ text }) => ({
+        ...(JSON.parse(text) as Page<object>),
+        letters: partsOf(memberOf(text, "dead_letters") ?? ""),
+      }));
+      for (const text of page.letters) {
+        const { record: wire, ...letter } = JSON.parse(text);
+        const copy = wire === null ? undefined : memberOf(text, "record");
+        const [record = null] = await decode(undefined, copy === undefined ? [] : [parseRecord(copy)]);
         yield { ...camelCased<DeadLetter>(letter), record };
       }
       cursor = page.cursor ?? undefined;

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { decode, encodeBatch, encodeRecord, parseWithRecords } from "../../src/client/codec.ts";
 import type { WirePage } from "../../src/client/reading.ts";
+import { Timberline } from "../../src/client/timberline.ts";
 
 function read(...texts: readonly string[]) {
   const records = texts.map((text) => `{"seq":0,"timestamp":1,"headers":{"json":"json"},"json":${text}}`);
@@ -38,4 +39,12 @@ test.each(['1},{"json":2', '1,"headers":{"a":"b"}', "", '"\ud800"'])("the text %
 test("a schema checks a text", async () => {
   expect(encodeRecord(z.number(), { jsonText: "1.0" })).toBe('{"json":1.0}');
   await expect(encodeBatch(z.number(), [{ jsonText: "[]" }])).rejects.toThrow("does not fit the schema");
+});
+
+test("the record of a dead letter has its text", async () => {
+  const body = '{"dead_letters":[{"record":null},{"record":{"seq":0,"json":1.0}}],"cursor":null}';
+  const client = new Timberline({ url: "http://127.0.0.1", fetch: async () => new Response(body) });
+  const texts: unknown[] = [];
+  for await (const { record } of client.handler("h").deadLetters()) texts.push(record?.jsonText);
+  expect(texts).toEqual([undefined, "1.0"]);
 });

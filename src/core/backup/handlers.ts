@@ -20,7 +20,7 @@ export interface FoundHandlers {
   readonly progress: ReadonlyMap<string, ReadonlyMap<string, FoundProgress>>;
 }
 
-/** Sorts the metadata entries of a shard's `HANDLERS_LOG`. `keys` in `../handlers/state.ts` has their forms. */
+/** Sorts the metadata entries of a shard's `HANDLERS_LOG`. See `keys` in `../handlers/state.ts`. */
 export function handlersIn(metadata: ReadonlyMap<string, Uint8Array>, slots: Slots): FoundHandlers {
   const controls = new Map<string, Control>();
   const progress = new Map<string, Map<string, FoundProgress>>();

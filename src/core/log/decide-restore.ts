@@ -191,7 +191,7 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
-/** Writes to `HANDLERS_LOG`. A single log may bring the state of a handler that this cluster does not have. */
+/** Writes to `HANDLERS_LOG`. A single log may bring the state of a handler that this cluster lacks. */
 function restoreHandler(step: HandlerStep, { incarnation, tail, view, now }: Subject): Decision {
   const handlers = view.incarnation(HANDLERS_LOG);
   if (handlers === null || view.metadata(handlers.id, keys.control(step.handler)) === null)

@@ -5,7 +5,7 @@ export { default, TimberlineNode, TimberlineRunner } from "../../../src/index.ts
 
 const { FROM, FIXED } = env as { FROM?: string; FIXED?: string };
 
-// Each record names the log for its output. `FROM` acts as "tail" does, without that option's minute of grace.
+// Each record names the log for its output. `FROM` acts as "tail" does, without its minute of grace.
 handle("copy", { logs: "in/*", from: new Date(Number(FROM)), maxRetries: 0 }, async (record, context) => {
   const { data: target = "", id, seq } = record;
   if (target === "broken" && FIXED === undefined) throw new NonRetryableError("It is broken.");

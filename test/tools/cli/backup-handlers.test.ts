@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { pack, unpack } from "../../../src/core/log/packed.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
@@ -31,7 +31,8 @@ async function start(vars: Readonly<Record<string, string>>) {
     handler,
     program,
     texts: async (log: string) => (await client.log(log).page()).records.map(({ data }) => data).sort(),
-    reaches: (state: object) => expect.poll(() => handler.get(), patience).toMatchObject(state),
+    reaches: (state: object) =>
+      vi.waitFor(async () => expect(await handler.get()).toMatchObject(state), patience),
     async run(...args: string[]) {
       const { code, stderr } = await program.run(...args);
       expect(code, stderr).toBe(0);
@@ -77,7 +78,7 @@ beforeAll(async () => {
   await run("backup", second, "--since", first);
 }, 90_000);
 
-test("a handler goes on in fewer shards, with its start, pause, cursors, letters, outputs and ids", async () => {
+test("a handler keeps its start, pause, cursors, letters, outputs and ids in fewer shards", async () => {
   await using copy = await start({ SHARDS: "1", FIXED: "yes" });
   await copy.run("restore", first, second);
   await copy.reaches({ status: "paused", lag: 2, deadLetters: 1 });
@@ -97,7 +98,7 @@ test("a handler goes on in fewer shards, with its start, pause, cursors, letters
   expect(new Set(await copy.texts("calls"))).toEqual(new Set(calls));
 });
 
-test("a handler waits while a restore into more shards is interrupted, and a repeat undoes nothing", async () => {
+test("a handler waits during an interrupted restore, and a repeated one undoes nothing", async () => {
   await using copy = await start({ SHARDS: "4", FIXED: "yes" });
   const interrupted = await copy.program.run("restore", first, "--url", await interrupting(copy.url));
   expect(interrupted.code).not.toBe(0);

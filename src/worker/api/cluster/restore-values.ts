@@ -24,7 +24,7 @@ export function isBatch(records: Uint8Array, count: number): boolean {
   }
 }
 
-/** Whether readers can decode a record: its value must match its format, and no header name may occur twice. */
+/** Whether readers can decode a record: its value must match its format, and header names must differ. */
 function isSound(reader: BatchReader): boolean {
   const headers = reader.headers();
   if (new Set(headers.map(([name]) => name)).size < headers.length) return false;
@@ -43,7 +43,7 @@ function isJson(value: Uint8Array): boolean {
   }
 }
 
-/** The most members of all arrays and maps in a body. A step has fewer than 100. Each needs much memory when decoded. */
+/** The most members of all arrays and maps, which take much memory. A step has fewer than 100. */
 const membersMax = 100 * RESTORE_STEPS_MAX;
 
 /** Decodes MessagePack. Throws the problem `invalid-body`. */
@@ -80,7 +80,7 @@ const fixedBytes = byFirstByte({
   17: [0xd8],
 });
 
-/** How many members all arrays and maps in MessagePack claim to have. Nothing is decoded, so this needs no memory. */
+/** How many members all arrays and maps in MessagePack claim to have. Counting them needs no memory. */
 export function membersIn(bytes: Uint8Array): number {
   let members = 0;
   for (let at = 0; at < bytes.length; ) {
