@@ -88,10 +88,11 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
   expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
 });
 
-test("only two files take objects from the bindings, so that no call leaves the jurisdiction", () => {
+test("only three files take objects from the bindings, so that no call leaves the jurisdiction", () => {
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
   const takes = /\.(NODES|RUNNERS)\b|\{[^{}]*\b(NODES|RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
+    "node/handlers/object-calls.ts",
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",
   ]);

@@ -26,7 +26,7 @@ export class Outputs {
   /** Adds a copy of a record. Throws `NonRetryableError` for a bad one, and for too much output. */
   add(log: string, input: RecordInput): void {
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not the name of a log`);
-    const record = toRecord(input as Partial<ClientRecord>);
+    const record = toRecord((input ?? {}) as Partial<ClientRecord>);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (this.#records.size === EMIT_LOGS_MAX && !this.#records.has(log))
@@ -84,7 +84,7 @@ function* batchesOf(records: readonly LogRecord[]): Iterable<LogRecord[]> {
 /** Takes what an append over HTTP takes. Readers get the text of a JSON value unchecked. */
 function toRecord(input: Partial<ClientRecord>): LogRecord {
   const { data, bytes, headers: named = {} } = input;
-  const json = jsonTextOf(input);
+  const json = jsonOf(input);
   if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
     throw invalid("a record needs exactly one of json, data and bytes");
   if (!isHeaders(named)) throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
@@ -100,6 +100,15 @@ function toRecord(input: Partial<ClientRecord>): LogRecord {
   if (end === none || blanksEnd(value, end) < value.length)
     throw invalid(`json must be well-formed, and at most ${JSON_DEPTH_MAX} levels deep`);
   return { format: "json", headers, value: value.subarray(start, end) };
+}
+
+/** A value with a BigInt or a cycle fails in each attempt, so it must not hold up its log for all retries. */
+function jsonOf(input: Partial<ClientRecord>): string | undefined {
+  try {
+    return jsonTextOf(input);
+  } catch (error) {
+    throw invalid(`json can't be serialized (${error})`);
+  }
 }
 
 export const invalid = (rule: string): NonRetryableError => new NonRetryableError(`Can't emit: ${rule}.`);

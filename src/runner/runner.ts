@@ -32,6 +32,9 @@ export interface RunnerHost {
 /** A function that is not done after this many microtasks is taken to wait for I/O. */
 const microtasksMax = 64;
 
+/** How many connections an object may have open. */
+const connectionsMax = 6;
+
 /** An invocation in progress. */
 interface Run {
   readonly handler: Definition;
@@ -58,9 +61,12 @@ export class Runner {
     this.#host = host;
   }
 
-  /** Whether only abandoned calls are left. They may hold all six connections, and only a reset ends them. */
+  /**
+   * Abandoned calls may hold all connections, and only a reset ends them. It waits for the other calls, but
+   * not for ever: if many logs fail, their retries overlap, and each one hangs for lack of a connection.
+   */
   get needsReset(): boolean {
-    return this.#abandoned > 0 && this.#running === 0;
+    return this.#abandoned >= (this.#running === 0 ? 1 : connectionsMax);
   }
 
   async run(handler: Definition, invocation: Invocation): Promise<Handled> {

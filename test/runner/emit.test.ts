@@ -1,0 +1,111 @@
+import { describe, expect, it } from "vitest";
+import * as z from "zod";
+import { BATCH_BYTES_MAX, HANDLERS_LOG } from "../../src/core/log/limits.ts";
+import { encodeRecords } from "../../src/core/log/records.ts";
+import type { HandlerContext, HandlerOptions } from "../../src/runner/definition.ts";
+import { batchOfTexts, range, textsIn, valuesIn } from "../core/handlers/records.ts";
+import { eachRecord, invocationOf, runner } from "./invoking.ts";
+
+type Emit = HandlerContext["emit"];
+
+const emitting = (body: (emit: Emit) => unknown, options: Partial<HandlerOptions> = {}) =>
+  runner().run(
+    eachRecord((_, { emit }) => body(emit), options),
+    invocationOf([0]),
+  );
+
+const copying = (options: Partial<HandlerOptions> = {}) =>
+  eachRecord((record, { emit }) => emit("out", record), options);
+
+describe("a record that is passed on whole", () => {
+  const text = '{"id":674342688083283970, "password":"x"}';
+  const invocation = invocationOf(batchOfTexts([text]));
+
+  it("keeps the text of its JSON, also through a schema", async () => {
+    for (const handler of [
+      copying(),
+      copying({ schema: z.object({ password: z.string(), id: z.number() }) }),
+    ])
+      expect(textsIn((await runner().run(handler, invocation)).outputs)).toEqual([text]);
+  });
+
+  it("does not bring back a field that was removed", async () => {
+    const { outputs } = await runner().run(copying({ schema: z.object({ id: z.number() }) }), invocation);
+    expect(valuesIn(outputs)).toEqual([{ id: expect.any(Number) }]);
+  });
+
+  it("keeps its bytes and headers in each format", async () => {
+    const encode = (value: string) => new TextEncoder().encode(value);
+    const records = encodeRecords([
+      { format: "binary", headers: [["__proto__", "a"]], value: Uint8Array.of(0, 255) },
+      { format: "text", headers: [], value: encode("\ufeffé") },
+      { format: "text", headers: [], value: encode("") },
+      { format: "json", headers: [["b", ""]], value: encode("null") },
+      { format: "json", headers: [], value: encode("[1e999, -0, 1.0]") },
+    ]);
+    const { outputs } = await runner().run(copying(), invocationOf({ count: 5, records }));
+    expect(outputs).toEqual([{ log: "out", count: 5, records, isJson: false }]);
+  });
+});
+
+describe("emit", () => {
+  const circular: unknown[] = [];
+  circular.push(circular);
+
+  it.each<[string, (emit: Emit) => unknown, string]>([
+    ["a log of the handler's own pattern", (emit) => emit("in/b", { json: 1 }), "allowLoops"],
+    ["a system log", (emit) => emit(HANDLERS_LOG, { json: 1 }), "not the name of a log"],
+    ["a record without a value", (emit) => emit("out", { json: undefined }), "exactly one of"],
+    ["no record", (emit) => emit("out", undefined as never), "exactly one of"],
+    ["a value that JSON does not have", (emit) => emit("out", { json: 1n }), "BigInt"],
+    ["a circular value", (emit) => emit("out", { json: circular }), "circular"],
+    ["a text that is not one JSON value", (emit) => emit("out", { jsonText: "1,2" } as never), "well-formed"],
+    ["a lone surrogate", (emit) => emit("out", { data: "\ud800" }), "well-formed"],
+    ["a header that is no string", (emit) => emit("out", { json: 1, headers: { a: 1 as never } }), "headers"],
+    ["1,001 records", (emit) => range(0, 1_001).map((json) => emit("out", { json })), "1000 records"],
+    ["101 logs", (emit) => range(0, 101).map((json) => emit(`out/${json}`, { json })), "100 logs"],
+    [
+      "more than 1 MiB",
+      (emit) => [BATCH_BYTES_MAX, 1].map((size) => emit("out", { bytes: new Uint8Array(size) })),
+      "1048576 bytes",
+    ],
+  ])("refuses %s, and the record is given up at once", async (_, body, text) => {
+    const skipped = [{ error: expect.stringContaining(text) }];
+    expect(await emitting(body)).toMatchObject({ outputs: [], skipped });
+  });
+
+  it("takes the handler's own log with allowLoops", async () => {
+    const { outputs } = await emitting((emit) => emit("in/a", { json: 1 }), { allowLoops: true });
+    expect(outputs).toMatchObject([{ log: "in/a", count: 1 }]);
+  });
+
+  it("throws after the handler has returned", async () => {
+    const kept: Emit[] = [];
+    await emitting((emit) => kept.push(emit));
+    expect(() => kept[0]?.("out", { json: 1 })).toThrow("has returned already");
+  });
+
+  it("copies its bytes", async () => {
+    const bytes = Buffer.from("a");
+    const { outputs } = await emitting((emit) => {
+      emit("out", { bytes });
+      bytes.fill("b");
+    });
+    expect(textsIn(outputs)).toEqual(["a"]);
+  });
+
+  it("keeps the order of many records, in batches that an append takes", async () => {
+    const handler = eachRecord(({ json }, { emit }) => {
+      for (const at of range(0, 700)) emit("out", { json: Number(json) + at });
+    });
+    const { outputs } = await runner().run(handler, invocationOf([0, 700, 1_400]));
+    expect(outputs.map(({ count }) => count)).toEqual([1_000, 1_000, 100]);
+    expect(valuesIn(outputs)).toEqual(range(0, 2_100));
+  });
+
+  it("does not join a largest record to the one before it", async () => {
+    const handler = eachRecord(({ json }, { emit }) => emit("out", { bytes: new Uint8Array(Number(json)) }));
+    const { outputs } = await runner().run(handler, invocationOf([1, BATCH_BYTES_MAX]));
+    expect(outputs.map(({ count }) => count)).toEqual([1, 1]);
+  });
+});

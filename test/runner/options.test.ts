@@ -1,0 +1,59 @@
+import { expect, it, onTestFinished } from "vitest";
+import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import type { HandlerOptions } from "../../src/runner/definition.ts";
+import { definitions, handle, handleBatch } from "../../src/runner/handle.ts";
+import { eachBatch, eachRecord } from "./invoking.ts";
+
+const run = (): void => {};
+
+it("a handler has the documented defaults", () => {
+  expect(eachRecord(run)).toMatchObject({
+    from: 0,
+    maxBatchSize: 1_000,
+    maxConcurrency: 8,
+    maxRetries: 20,
+    retryDelayMs: 1_000,
+    timeoutMs: 60_000,
+    onFailure: "dead-letter",
+    allowLoops: false,
+  });
+  expect(eachBatch(run).maxBatchSize).toBe(100);
+});
+
+it("options may be at their limits", () => {
+  const limits = { maxRetries: Number.POSITIVE_INFINITY, maxConcurrency: 32, maxBatchSize: 1 };
+  expect(eachRecord(run, { ...limits, timeout: "10m" })).toMatchObject({ ...limits, timeoutMs: 600_000 });
+});
+
+it.each<[keyof HandlerOptions, unknown]>([
+  ["logs", undefined],
+  ["logs", "orders-*"],
+  ["logs", "orders/"],
+  ["logs", "_handlers"],
+  ["from", "latest"],
+  ["from", new Date(0)],
+  ["from", new Date(Number.NaN)],
+  ["maxBatchSize", 1_001],
+  ["maxConcurrency", 0],
+  ["maxRetries", 1.5],
+  ["maxRetries", Number.NaN],
+  ["retryDelay", 0],
+  ["timeout", "11m"],
+  ["onFailure", "skip"],
+])("the option %s can't be %o", (option, value) => {
+  expect(() => eachRecord(run, { [option]: value })).toThrow(`The handler "bill": ${option} `);
+});
+
+it.each(["", "a b", "a/b", "x".repeat(65)])("a handler can't be called %j", (name) => {
+  expect(() => handle(name, { logs: "a" }, run)).toThrow("a name has up to 64");
+});
+
+it("a name can be declared only once", () => {
+  handle("once", { logs: "a" }, run);
+  onTestFinished(() => {
+    definitions.delete("once");
+    declarations.pop();
+  });
+  expect(() => handleBatch("once", { logs: "b" }, run)).toThrow("declared twice");
+  expect(declarations.filter(({ name }) => name === "once")).toMatchObject([{ pattern: "a" }]);
+});
