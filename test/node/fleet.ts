@@ -1,11 +1,12 @@
 import type { Message } from "../../src/core/raft/messages.ts";
 import type { NodeId } from "../../src/core/raft/types.ts";
-import type { ObjectStore } from "../../src/node/host.ts";
+import type { HandlerHost, ObjectStore } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../../src/protocol/transport/requests.ts";
 import { FakeHost } from "./fake-host.ts";
 import type { MemoryBucket } from "./memory-bucket.ts";
+import { noHandlers } from "./no-handlers.ts";
 
 /** How far the clocks move in one step, ms. */
 const stepMs = 10;
@@ -21,6 +22,7 @@ class Host extends FakeHost {
     this.#name = name;
     this.#fleet = fleet;
     this.archive = fleet.archive && this.#guarding(fleet.archive);
+    this.handlers = fleet.handlersOf(name);
     this.pass(elapsedMs);
     this.node = new Node(this, fleet.options);
   }
@@ -94,10 +96,17 @@ class Host extends FakeHost {
   }
 }
 
+interface Deployment {
+  /** One for each node of `main`. */
+  readonly regions?: readonly string[];
+  readonly handlersOf?: (node: string) => HandlerHost;
+}
+
 /** Whole nodes of any number of shards, with disks that take no time. `main` has three, and node 1 leads it. */
 export class Fleet {
   readonly options: NodeOptions;
   readonly archive: MemoryBucket | null;
+  readonly handlersOf: (node: string) => HandlerHost;
   /** Whether a call or an answer gets from one node to another. */
   passes: (from: string, to: string) => boolean = () => true;
   /** How long a call or an answer takes between nodes with different numbers, which are in different regions. */
@@ -106,12 +115,14 @@ export class Fleet {
   readonly #calls: (() => void)[] = [];
   #elapsedMs = 0;
 
-  constructor(options: NodeOptions, archive: MemoryBucket | null = null) {
+  constructor(options: NodeOptions, archive: MemoryBucket | null = null, deployment: Deployment = {}) {
+    const { regions = ["wnam", "enam", "weur"], handlersOf = () => noHandlers } = deployment;
     this.options = options;
     this.archive = archive;
-    for (const id of [1, 2, 3]) {
+    this.handlersOf = handlersOf;
+    for (let id = 1; id <= regions.length; id += 1) {
       const host = this.host(`main/${id}`);
-      host.node = host.bootstrap(id, ["wnam", "enam", "weur"], options);
+      host.node = host.bootstrap(id, regions, options);
     }
     this.until(() => this.node("main/1").status()?.commitIndex === 1);
   }

@@ -118,6 +118,12 @@ const lostCallsSuspect = 3;
 export const LOST_CALLS_MAX = 5;
 export const CRASHED = "The handler was reset during each call, maybe for lack of memory or processor time.";
 
+/**
+ * Suppose that a record of another log crashes the isolate. This log's calls are lost with it, until jitter
+ * has moved their retries apart. So a crash gets at least this many retries, whatever `maxRetries` says.
+ */
+const crashRetriesMin = 10;
+
 /** The last invocation may have been lost. `invocation` is the one that would repeat it. */
 export function afterLostCall(before: Cursor, invocation: Invocation, context: ResultContext): Cursor {
   const lostCalls = before.lostCalls + 1;
@@ -126,7 +132,8 @@ export function afterLostCall(before: Cursor, invocation: Invocation, context: R
   if (lostCalls < LOST_CALLS_MAX) return suspect;
   const failure = { error: CRASHED, cause: "record", delayMs: null } as const;
   const result = { kind: "handled", next: before.position, outputs: [], skipped: [], failure } as const;
-  const cursor = afterInvocation(suspect, invocation, result, context);
+  const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, crashRetriesMin) };
+  const cursor = afterInvocation(suspect, invocation, result, { ...context, handler });
   return cursor.position === before.position ? { ...cursor, lostCalls } : cursor;
 }
 

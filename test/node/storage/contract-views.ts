@@ -3,7 +3,12 @@ import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
 import { type MetadataCommand, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { appendTo, begun, everything, forkOf, persist, run, type WithStorage } from "./fixture.ts";
+import { appendTo, begun, everything, forkOf, noop, persist, run, type WithStorage } from "./fixture.ts";
+
+function set(key: string, value: number | null, name = "a"): MetadataCommand {
+  const bytes = value === null ? null : Uint8Array.of(value);
+  return { kind: "metadata", name, key, value: bytes, expectedVersion: null };
+}
 
 /** State that is read from the rows up to an index. */
 export function viewsContract(withStorage: WithStorage): void {
@@ -106,10 +111,6 @@ export function viewsContract(withStorage: WithStorage): void {
 
   it("a metadata entry is its newest value, as of an index", () =>
     withStorage((storage) => {
-      const set = (key: string, value: number | null): MetadataCommand => {
-        const bytes = value === null ? null : Uint8Array.of(value);
-        return { kind: "metadata", name: "a", key, value: bytes, expectedVersion: null };
-      };
       run(begun(storage), [createCommand("a"), createCommand("b"), set("k", 1), set("l", 2), set("k", 3)]);
       run(storage, [set("l", null), set("m", 4)], { now: 2_000 });
       const at = (key: string, upTo: number = everything) =>
@@ -124,6 +125,48 @@ export function viewsContract(withStorage: WithStorage): void {
       expect(listed("", null, 9)).toEqual(["k", "m"]);
       expect([listed("", null, 1), listed("", "k", 1), listed("l", null, 9)]).toEqual([["k"], ["m"], []]);
       expect(listed("", null, 9, toIndex(4))).toEqual(["k", "l"]);
+    }));
+
+  it("lists each key that has a value once, as of an index", () =>
+    withStorage((storage) => {
+      run(begun(storage), [
+        createCommand("a"),
+        createCommand("b"),
+        set("k 2", 1),
+        set("k 1", 1),
+        set("k 2", 2),
+      ]);
+      run(storage, [set("k 1", null), set("k é", 1), set("j", 1), set("l", 1), set("k 3", 1, "b")]);
+      const listed = (after: string | null, limit: number, upTo: number = everything) =>
+        storage.presentKeys({ log: toIndex(1), prefix: "k ", after, limit, upTo: toIndex(upTo) });
+      expect(listed(null, 9)).toEqual(["k 2", "k é"]);
+      expect([listed("a", 1), listed("k 2", 9), listed("k é", 9)]).toEqual([["k 2"], ["k é"], []]);
+      expect([2, 3, 5].map((upTo) => listed(null, 9, upTo))).toEqual([[], ["k 2"], ["k 1", "k 2"]]);
+    }));
+
+  it("lists the rows of logs between two indexes, with or without plain appends", () =>
+    withStorage((storage) => {
+      begun(storage).write(persist({ append: [noop(1)] }));
+      run(storage, [createCommand("a"), appendTo("a"), set("k", 1), set("k", null)]);
+      run(storage, [appendTo("b", { creates: "untyped" }), { kind: "delete", name: "a" }]);
+      const listed = (after: number, upTo: number, limit: number, skipsBatches = false) =>
+        storage
+          .changes({ after: toIndex(after), upTo: toIndex(upTo), limit, skipsBatches })
+          .map(({ index, log, key }) => `${index}: ${log} ${key}`);
+      expect(listed(0, 9, 9)).toEqual([
+        "2: 2 null",
+        "3: 2 null",
+        "4: 2 k",
+        "5: 2 k",
+        "6: 6 null",
+        "7: 2 null",
+      ]);
+      expect(listed(0, 9, 9, true)).toEqual(listed(0, 9, 9).toSpliced(1, 1));
+      expect([listed(2, 3, 9), listed(0, 9, 1), listed(2, 9, 1, true)]).toEqual([
+        ["3: 2 null"],
+        ["2: 2 null"],
+        ["4: 2 k"],
+      ]);
     }));
 
   it("lists logs that time may change, in the order in which they last changed", () =>

@@ -1,0 +1,49 @@
+import type { Declaration } from "../../../src/core/handlers/invocation.ts";
+import { firstControl } from "../../../src/core/handlers/plan.ts";
+import type { ResultContext } from "../../../src/core/handlers/results.ts";
+import { blankCursor, type Cursor } from "../../../src/core/handlers/state.ts";
+import { plainState } from "../../../src/core/log/state.ts";
+import { type LogState, toSeq } from "../../../src/core/log/types.ts";
+import type { Incarnation } from "../../../src/core/log/view.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+
+export const now = 1_000_000;
+
+export const handler: Declaration = {
+  name: "bill",
+  pattern: "in/*",
+  from: 0,
+  maxBatchSize: 100,
+  maxConcurrency: 8,
+  maxRetries: 20,
+  retryDelayMs: 1_000,
+  timeoutMs: 60_000,
+  onFailure: "dead-letter",
+};
+
+export const control = firstControl(handler, "key", now);
+
+export function incarnationWith(state: Partial<LogState> = {}): Incarnation {
+  const id = toIndex(5);
+  return { id, index: id, name: "in/a", deleted: false, state: { ...plainState(toSeq(0), now), ...state } };
+}
+
+/** The log `in/a` has 500 records, and is newer than its handler. */
+export const context: ResultContext = {
+  handler,
+  control,
+  incarnation: incarnationWith(),
+  tail: 500,
+  seek: () => 50,
+  now,
+  random: () => 0.5,
+  lastIndex: 90,
+  openLetters: 0,
+};
+
+export const cursorAt = (position: number, fields: Partial<Cursor> = {}): Cursor => ({
+  ...blankCursor,
+  log: 5,
+  position,
+  ...fields,
+});
