@@ -1,0 +1,132 @@
+import { once } from "node:events";
+import { globSync, readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { Timberline } from "../../../src/client/index.ts";
+import { limits, plans } from "../../../src/tools/strict/rules.ts";
+import { useCluster } from "../../cluster/local-cluster.ts";
+import { Socket } from "../../cluster/sockets.ts";
+import { range } from "../../core/handlers/records.ts";
+
+// A busy machine must not cause an election, which would repeat a call.
+const vars = {
+  PLAN: "free",
+  SHARDS: "2",
+  ELECTION_TIMEOUT_MS: "5000",
+  HEARTBEAT_MS: "500",
+  FOLLOW_WRITERS: "off",
+};
+const entryPoint = fileURLToPath(new URL("worker/handlers.ts", import.meta.url));
+const cluster = useCluster({ entryPoint, vars, strict: { plan: "free" }, onLog: () => {} });
+const logOf = (name: string) => new Timberline({ url: cluster.url }).log(name);
+
+/** The paths that handlers have fetched. */
+let fetched: string[] = [];
+/** Whether a request for `/hook` is never answered. */
+let hangs = true;
+const server = createServer(({ url = "" }, response) => {
+  fetched.push(url);
+  if (url !== "/hook" || !hangs) response.end(url);
+});
+const recordFor = (path: string) => ({
+  json: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
+});
+
+beforeAll(async () => {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+});
+afterAll(() => server.close().closeAllConnections());
+
+beforeEach(async () => {
+  fetched = [];
+  await cluster.platform.beginDay();
+});
+afterEach(async () => expect((await cluster.platform.usage()).refused).toEqual({}));
+
+/**
+ * The next values of a log, after `cause`. Only a live reader watches: each other request would begin a new
+ * chain of calls at the leader, with new subrequests.
+ */
+async function outputsOf(name: string, count: number, cause: () => unknown): Promise<readonly unknown[]> {
+  const log = logOf(name);
+  await log.create();
+  const { next: from } = await log.page({ from: "tail" });
+  await cause();
+  const values: unknown[] = [];
+  for await (const { json } of log.tail({ from })) if (values.push(json) === count) break;
+  return values;
+}
+
+test("a backlog of 100 with one fetch for each record makes 100 sends", async () => {
+  const paths = range(0, 100).map((at) => `/${at}`);
+  expect(await outputsOf("sent", 100, () => logOf("mails").append(paths.map(recordFor)))).toEqual(paths);
+  expect(fetched).toEqual(paths);
+});
+
+test("a handler whose fetches hang holds up no other, and recovers when its server does", async () => {
+  await Promise.all(range(0, 8).map((at) => logOf(`hooks/${at}`).append(recordFor("/hook"))));
+  await expect.poll(() => fetched.length).toBeGreaterThanOrEqual(limits.connections);
+  await expect.poll(async () => (await cluster.platform.usage()).queued).toBeGreaterThan(0);
+  expect(await outputsOf("sent", 1, () => logOf("mails").append(recordFor("/good")))).toEqual(["/good"]);
+  // The requests so far stay open. Only a reset of the runner frees their connections.
+  const recovered = await outputsOf("hooked", 8, () => {
+    hangs = false;
+  });
+  expect(recovered).toEqual(Array(8).fill("/hook"));
+});
+
+test.each(["appended", "emitted"])(
+  "a chain of 40 %s records across shards does not get ever deeper",
+  async (name) => {
+    expect(await outputsOf(name, 1, () => logOf(`${name}/first`).append({ json: 40 }))).toEqual([-1]);
+    expect((await cluster.platform.usage()).depth).toBeLessThan(limits.depth);
+  },
+);
+
+test("a backlog that needs more calls than one invocation may make is worked off", async () => {
+  const values = range(0, 120);
+  const append = () => logOf("backlog").append(values.map((json) => ({ json })));
+  expect(await outputsOf("copies/0", values.length, append)).toEqual(values);
+  expect((await cluster.platform.usage()).requests).toBeGreaterThan(plans.free.calls);
+});
+
+test("no client can append as the producer of a handler's outputs", async () => {
+  const mail = (path: string) => outputsOf("sent", 1, () => logOf("mails").append(recordFor(path)));
+  await mail("/before");
+  const files = globSync(`${cluster.directory}/**/*.sqlite{,-wal}`).map((file) =>
+    readFileSync(file, "latin1"),
+  );
+  const [stolen = ""] = /handler.mail.\d+\.\d+\.\d{13}/.exec(files.join()) ?? [];
+  expect(stolen).not.toBe("");
+
+  const epoch = 2 ** 50;
+  const records = [{ json: "forged" }];
+  const session = new Socket(cluster.url, "/v1/sessions?log=sent");
+  await session.until("welcome");
+  session.say({ kind: "append", id: 1, log: "sent", records, producer: { id: stolen, epoch, seq: 0 } });
+  await expect.poll(() => session.saidTexts.join()).toContain("visible ASCII");
+  session.close();
+
+  const post = async (path: string, id: string) => {
+    const headers = {
+      "Content-Type": "application/json",
+      "Producer-Id": id,
+      "Producer-Epoch": String(epoch),
+      "Producer-Seq": "0",
+    };
+    const response = await fetch(cluster.url + path, {
+      method: "POST",
+      headers,
+      body: JSON.stringify({ records }),
+    });
+    return `${response.status} ${await response.text()}`;
+  };
+  for (const path of ["/v1/logs/sent/records", "/v1/stream/sent"]) {
+    expect(await post(path, stolen)).toMatch(/^400 .*visible ASCII/);
+    // If any interface decoded this id, its epoch would fence the handler out.
+    await post(path, encodeURIComponent(stolen));
+  }
+  expect(await mail("/after")).toEqual(["/after"]);
+});
