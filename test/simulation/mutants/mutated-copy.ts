@@ -14,6 +14,7 @@ const simulated = [
   "test/simulation",
   "test/explore",
   "test/core/raft/harness",
+  "test/node/no-handlers.ts",
   "test/node/storage",
 ];
 

@@ -135,9 +135,9 @@ export class Audit {
       this.#journal.asked("replay", log, seq).some((one) => one.log === log)
     )
       return "was trimmed, and skipped by a replay";
-    const isPassed = this.#stored
-      .keys()
-      .some((one) => one.log === log && seq < one.seq && one.seq < version.records.length);
+    const isPassed = [...this.#stored.keys()].some(
+      (one) => one.log === log && seq < one.seq && one.seq < version.records.length,
+    );
     const hadLetter = covering(this.#letters, log, seq).length > 0;
     return version.deleted && !isPassed && !hadLetter ? "was deleted first" : null;
   }

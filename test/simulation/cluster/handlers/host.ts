@@ -109,7 +109,7 @@ export class SimulatedHandlerHost implements HandlerHost {
     world.spawn(send());
   }
 
-  /** The routing of one instance. Each of its calls waits at the output gate, and none outlives the instance. */
+  /** The routing of one instance. Each call waits at the output gate, and none outlives the instance. */
   #connect() {
     const { world, network } = this.#deps;
     const machine = this.#machine;

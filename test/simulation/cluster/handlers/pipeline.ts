@@ -91,7 +91,9 @@ export class Pipeline {
       letters.map(({ log, seq, count }) => `${log} ${seq} ${count}`).sort();
     const open = shown(openLetters(this.#network.oracle, stage.name));
     if (open.length === 0) return;
-    const listed = shown(await Array.fromAsync(handler.deadLetters()));
+    const letters = [];
+    for await (const letter of handler.deadLetters()) letters.push(letter);
+    const listed = shown(letters);
     require(isDeepStrictEqual(listed, open), "open letters are listed", () => `${listed}, not ${open}`);
     await operate({ world: this.#world }, stage, { kind: "retry" }, () => handler.retryDeadLetters());
   }
