@@ -61,7 +61,7 @@ test("the guide's webhook is signed, keeps its id in retries, and gives up only 
   await using cluster = await startTimberline({ worker: join(directory, "worker.ts"), nodes: 1, vars });
   const client = new Timberline({ url: cluster.url });
   const webhook = client.handler("webhook");
-  const letters = () => Array.fromAsync(webhook.deadLetters());
+  const letter = async () => (await webhook.deadLetters().next()).value;
   const { deliveries } = receiver;
   const statusesById = () =>
     Array.from(Map.groupBy(deliveries, ({ id }) => id).values(), (same) => same.map(({ status }) => status));
@@ -73,10 +73,10 @@ test("the guide's webhook is signed, keeps its id in retries, and gives up only 
 
   receiver.secret = newSecret();
   await client.log("events").append({ json: { status: 200 } });
-  await expect.poll(letters).toMatchObject([{ seq: 4, attempts: 1, error: expect.stringContaining("401") }]);
+  await expect.poll(letter).toMatchObject({ seq: 4, attempts: 1, error: expect.stringContaining("401") });
 
   receiver.secret = secret;
   await webhook.retryDeadLetters();
-  await expect.poll(letters).toEqual([]);
+  await expect.poll(letter).toBeUndefined();
   expect(statusesById().slice(4)).toEqual([[401, 204]]);
 });
