@@ -231,6 +231,53 @@ tests:
               summary: The cluster main can't use its archive, so old records can't be read and the nodes fill up.
               runbook: docs/guides/incidents.md#the-archive-fails
 
+  - name: a handler gets into trouble, beside one that is paused and one that is busy
+    interval: 1m
+    input_series:
+      - { series: 'timberline_handler_paused{cluster="main",handler="invoicing"}', values: "0x30" }
+      - { series: 'timberline_handler_paused{cluster="main",handler="paused"}', values: "1x30" }
+      - { series: 'timberline_handler_lag_seconds{cluster="main",handler="busy"}', values: "20x30" }
+      - { series: 'timberline_handler_failing_logs{cluster="main",handler="invoicing"}', values: "0x10 3x20" }
+      - { series: 'timberline_handler_failing_logs{cluster="main",handler="paused"}', values: "3x30" }
+      - { series: 'timberline_handler_stopped_logs{cluster="main",handler="invoicing"}', values: "0x10 2x20" }
+      - { series: 'timberline_handler_stopped_logs{cluster="main",handler="paused"}', values: "2x30" }
+      - { series: 'timberline_handler_lag_seconds{cluster="main",handler="invoicing"}', values: "0x10 600x20" }
+      - { series: 'timberline_handler_lag_seconds{cluster="main",handler="paused"}', values: "600x30" }
+      - { series: 'timberline_handler_dead_letters{cluster="main",handler="invoicing"}', values: "0x10 4x20" }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: TimberlineHandlerFails }
+      - eval_time: 17m
+        alertname: TimberlineHandlerFails
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: invoicing }
+            exp_annotations:
+              summary: The handler invoicing in main fails in 3 of its logs, so fix the cause before it gives records up.
+              runbook: docs/guides/incidents.md#a-handler-fails
+      - { eval_time: 10m, alertname: TimberlineHandlerStopped }
+      - eval_time: 12m
+        alertname: TimberlineHandlerStopped
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: invoicing }
+            exp_annotations:
+              summary: The handler invoicing in main has stopped in 2 of its logs, so fix the cause and resume it.
+              runbook: docs/guides/incidents.md#a-handler-fails
+      - { eval_time: 14m, alertname: TimberlineHandlerBehind }
+      - eval_time: 17m
+        alertname: TimberlineHandlerBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: invoicing }
+            exp_annotations:
+              summary: The handler invoicing in main is 10m 0s behind, so see which logs wait.
+              runbook: docs/guides/incidents.md#a-handler-is-behind
+      - { eval_time: 10m, alertname: TimberlineDeadLetters }
+      - eval_time: 12m
+        alertname: TimberlineDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: invoicing }
+            exp_annotations:
+              summary: The handler invoicing in main has open dead letters (4), so retry or dismiss them.
+              runbook: docs/guides/incidents.md#a-handler-has-dead-letters
+
   - name: a consumer has stopped
     interval: 1m
     input_series:

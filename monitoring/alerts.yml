@@ -86,7 +86,6 @@ groups:
           summary: The split of shard {{ $labels.shard }} of {{ $labels.cluster }} has been {{ $labels.step }} for {{ $value | humanizeDuration }}, so see which node it waits for.
           runbook: docs/guides/incidents.md#a-split-is-stuck
 
-
       - alert: TimberlineCannotSplit
         expr: timberline_shard_overloaded == 1
         for: 15m
@@ -94,6 +93,36 @@ groups:
         annotations:
           summary: Shard {{ $labels.shard }} of {{ $labels.cluster }} is over its {{ $labels.threshold }} threshold and does not split, so {{ if eq $labels.reason "uneven" }}spread what its largest or busiest log gets over more logs{{ else }}put new logs into the cluster of another Worker{{ end }}.
           runbook: docs/guides/incidents.md#an-overloaded-shard-does-not-split
+
+      - alert: TimberlineHandlerFails
+        expr: timberline_handler_failing_logs > 0 unless timberline_handler_paused == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} fails in {{ $value }} of its logs, so fix the cause before it gives records up.
+          runbook: docs/guides/incidents.md#a-handler-fails
+
+      - alert: TimberlineHandlerStopped
+        expr: timberline_handler_stopped_logs > 0 unless timberline_handler_paused == 1
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has stopped in {{ $value }} of its logs, so fix the cause and resume it.
+          runbook: docs/guides/incidents.md#a-handler-fails
+
+      - alert: TimberlineHandlerBehind
+        expr: timberline_handler_lag_seconds > 300 unless timberline_handler_paused == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind, so see which logs wait.
+          runbook: docs/guides/incidents.md#a-handler-is-behind
+
+      - alert: TimberlineDeadLetters
+        expr: timberline_handler_dead_letters > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has open dead letters ({{ $value }}), so retry or dismiss them.
+          runbook: docs/guides/incidents.md#a-handler-has-dead-letters
 
       - alert: TimberlineConsumerStandsStill
         expr: timberline_consumer_lag_records > 0 and changes(timberline_consumer_position[5m]) == 0

@@ -2,7 +2,7 @@ import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { ClusterPoller, HealthBadge, HealthBanner, useClusterState } from "./cluster-state.tsx";
-import { Handlers } from "./handlers.tsx";
+import { Handlers } from "./handlers/handlers.tsx";
 import { useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";

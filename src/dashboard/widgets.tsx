@@ -234,18 +234,25 @@ interface ReaderCardProps {
   readonly kind: "Handler" | "Consumer";
   readonly name: string;
   readonly state: string;
+  /** Where its name leads. */
+  readonly href?: string;
   readonly children: ComponentChildren;
 }
 
-const stateTones: Readonly<Record<string, string>> = { active: "well", idle: "", paused: "warning" };
+const stateTones: Readonly<Record<string, string>> = {
+  active: "well",
+  idle: "",
+  removed: "",
+  paused: "warning",
+};
 
 /** Something that works through the records of logs, and how it is. */
-export function ReaderCard({ kind, name, state, children }: ReaderCardProps) {
+export function ReaderCard({ kind, name, state, href, children }: ReaderCardProps) {
   return (
     <article class="card stack reader" aria-label={`${kind} ${name}`}>
       <div class="row">
         <h2 class="grow">
-          <small class="state">{kind}</small> {name}
+          <small class="state">{kind}</small> {href ? <a href={href}>{name}</a> : name}
         </h2>
         <span class={`badge ${stateTones[state] ?? "bad"}`}>{state}</span>
       </div>

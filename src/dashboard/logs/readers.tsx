@@ -1,64 +1,45 @@
-import { useEffect, useMemo } from "preact/hooks";
 import type { ConsumerState } from "../../client/consumer.ts";
-import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import type { Timberline } from "../../client/timberline.ts";
-import { shardsIn } from "../../client/wording/health.ts";
 import { trimmedText } from "../../client/wording/settings.ts";
 import { visible } from "../../client/wording/text.ts";
+import { matchesGlob } from "../../core/handlers/pattern.ts";
 import { useClusterState } from "../cluster-state.tsx";
-import { HandlerCard } from "../handlers.tsx";
+import { HandlerCard } from "../handlers/handler-card.tsx";
 import { useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
-import { type Change, ChangeButton, Fact, Failure, Field, ReaderCard, Refresh, Time } from "../widgets.tsx";
+import { type Change, ChangeButton, Fact, Failure, Field, ReaderCard, Time } from "../widgets.tsx";
 
 /** How often the consumers are asked for, ms. Asking wakes no node. */
 const everyMs = 5_000;
-/** How often handlers are asked for after a change of the log. The question itself may write (decision 32). */
-const refetchesMax = 4;
 
 /** The handlers and consumers of a log, and how far they are. */
 export function Readers({ of: log }: { readonly of: LogDescription }) {
-  const { client, isUserActive } = useSession();
-  const { value: status } = useClusterState();
+  const { client } = useSession();
+  const { value: status, refetch } = useClusterState();
   const consumers = useQuery(
     (signal) => Array.fromAsync(client.log(log.name).consumers({ consistency: "local", signal })),
     log.name,
     everyMs,
   );
-  const handlers = useQuery((signal) => handlersOf(client, log.name, signal), log.name);
-  const hasHandlers = (handlers.value?.length ?? 0) > 0;
-  // This question wakes the cluster. So it is repeated only after a write, and only for a person who is there.
-  const written = status ? shardsIn(status).reduce((sum, shard) => sum + shard.commitIndex, 0) : log.tail;
-  const causes = [log.tail, log.timestamp, isUserActive, hasHandlers];
-  const budget = useMemo(() => ({ left: refetchesMax }), causes);
-  useEffect(() => {
-    if (isUserActive && (hasHandlers || handlers.error) && budget.left-- > 0) handlers.refetch();
-  }, [written, budget]);
+  const handlers = (status?.handlers ?? []).filter(
+    ({ pattern }) => pattern && matchesGlob(pattern, log.name),
+  );
   return (
     <>
-      <Failure of={handlers.error ?? consumers.error} />
-      {handlers.value?.map((state) => (
-        <HandlerCard key={state.name} state={state} log={log.name} onDone={handlers.refetch} />
+      <Failure of={consumers.error} />
+      {handlers.map((state) => (
+        <HandlerCard key={state.name} state={state} log={log.name} onDone={refetch} />
       ))}
       {consumers.value?.map((state) => (
         <ConsumerCard key={state.name} state={state} log={log} onDone={consumers.refetch} />
       ))}
-      {!handlers.value && !handlers.error && <p class="card soft">Asking the leader for handlers …</p>}
-      {handlers.value && !hasHandlers && consumers.value?.length === 0 && (
+      {handlers.length === 0 && consumers.value?.length === 0 && (
         <p class="card soft">Handlers and consumers of this log appear here.</p>
       )}
-      <Refresh of={handlers} />
     </>
   );
 }
-
-/** The handlers of a log, as far as the token may know. */
-const handlersOf = (client: Timberline, log: string, signal: AbortSignal) =>
-  client
-    .handlers({ log, signal })
-    .catch((error) => (isProblem(error, "forbidden") ? [] : Promise.reject(error)));
 
 interface ConsumerCardProps {
   readonly state: ConsumerState;

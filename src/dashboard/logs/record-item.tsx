@@ -1,6 +1,5 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
-import type { DeadLetter } from "../../client/handler.ts";
 import { size, visible, visibleLines } from "../../client/wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { formatJson } from "./format-json.ts";
@@ -15,14 +14,11 @@ interface RecordItemProps {
   readonly record: ShownRecord;
   /** The whole record is shown from the start. */
   readonly isOpen: boolean;
-  /** The name of its log. */
-  readonly log?: string;
 }
 
 /** A record as one line, which opens to show the whole record. */
-export function RecordItem({ record, isOpen: isOpenAtFirst, log }: RecordItemProps) {
+export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
-  const letter = log?.startsWith("dead-letters/") && isDeadLetter(record.json) ? record.json : null;
   // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
   return useMemo(
     () => (
@@ -34,26 +30,13 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, log }: RecordItemPro
               {dayOf(new Date(record.timestamp))} {clockOf(record.timestamp)}
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
-            <code>{(letter ? visibleLines(letter.error) : record.text).slice(0, lineMax)}</code>
+            <code>{record.text.slice(0, lineMax)}</code>
           </summary>
-          {letter && (
-            <p class="whole">
-              The handler gave up on record {letter.seq.toLocaleString("en")} of <LogLink to={letter.log} />.
-            </p>
-          )}
           {isOpen && <Whole record={record} comesIntoView={!isOpenAtFirst} />}
         </details>
       </li>
     ),
     [record, isOpenAtFirst, isOpen],
-  );
-}
-
-/** A log of dead letters is an ordinary log, so it may hold anything. */
-function isDeadLetter(json: unknown): json is DeadLetter {
-  const { log, seq, error } = Object(json);
-  return (
-    typeof log === "string" && log.isWellFormed() && typeof seq === "number" && typeof error === "string"
   );
 }
 

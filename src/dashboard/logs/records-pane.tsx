@@ -52,7 +52,7 @@ export function RecordsPane(view: RecordsView) {
         {shown.length > 0 ? (
           <ol>
             {shown.map((record) => (
-              <RecordItem key={record.seq} record={record} isOpen={isOpen} log={view.description.name} />
+              <RecordItem key={record.seq} record={record} isOpen={isOpen} />
             ))}
           </ol>
         ) : (

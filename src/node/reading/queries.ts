@@ -73,14 +73,8 @@ export function evaluate(
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
   if (query.kind === "archived") return archived(query, reading, slots);
   if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
-  if (query.kind === "ends") {
-    const { names, key } = query;
-    const ends = headsIn(slots, names, storage, upTo).flatMap(endsOf);
-    return {
-      kind: "ends",
-      ends: key ? ends.map((one) => ({ ...one, metadata: view.metadata(one.log, key) })) : ends,
-    };
-  }
+  if (query.kind === "ends")
+    return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
   const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
@@ -157,8 +151,8 @@ function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Readin
 function endsOf({ incarnation, tail }: LogHead): readonly LogEnds[] {
   if (incarnation.deleted || isIncomplete(incarnation)) return [];
   const { id: log, name, state } = incarnation;
-  const { start, earliest, restored } = state;
-  return [{ name, log, start, fresh: restored?.until ?? start, earliest, tail: tail.seq }];
+  const { start, earliest } = state;
+  return [{ name, log, start, earliest, tail: tail.seq }];
 }
 
 function describe({ incarnation, tail: end }: LogHead): Description {

@@ -161,8 +161,8 @@ export interface QueryRequest<Q extends Query = Query> {
 export type Query =
   | PageQuery
   | { readonly kind: "describe"; readonly name: string }
-  /** Where many logs begin and end. With `key`, also that metadata entry of each. */
-  | { readonly kind: "ends"; readonly names: readonly string[]; readonly key?: string }
+  /** Where many logs begin and end. */
+  | { readonly kind: "ends"; readonly names: readonly string[] }
   | ({ readonly kind: "names" } & Listing)
   | LogsQuery
   | MetadataQuery
@@ -439,12 +439,8 @@ export interface LogEnds {
   readonly log: LogId;
   /** Where this incarnation began. */
   readonly start: Seq;
-  /** Records before this position are not new, because they were restored. */
-  readonly fresh: Seq;
   readonly earliest: Seq;
   readonly tail: Seq;
-  /** Only if the query has a `key`. */
-  readonly metadata?: MetadataEntry | null;
 }
 
 export interface MetadataList {

@@ -6,6 +6,8 @@ import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../../
 import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
+import type { DeadLetter } from "../../../src/client/handler.ts";
+import type { HandlerState } from "../../../src/client/handler-state.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
 import type { Refusal } from "../../../src/core/log/outcome.ts";
@@ -21,6 +23,8 @@ import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
 import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
 import { memberFacts, type statusOutput } from "../../../src/worker/api/cluster/status.ts";
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
+import type { letterOutput } from "../../../src/worker/api/handlers/dead-letters.ts";
+import type { handlerOutput } from "../../../src/worker/api/handlers/state.ts";
 import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
 
@@ -41,6 +45,8 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Appended>().toEqualTypeOf<Told<typeof appendOutput>>();
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<Told<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<Told<typeof consumerOutput>>();
+  expectTypeOf<HandlerState>().toEqualTypeOf<Told<typeof handlerOutput>>();
+  expectTypeOf<Omit<DeadLetter, "record">>().toEqualTypeOf<Omit<Told<typeof letterOutput>, "record">>();
   expectTypeOf<ClusterConfiguration>().toEqualTypeOf<Told<typeof configurationOutput>>();
   expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();

@@ -1,6 +1,6 @@
 import { toBase64 } from "../../../client/codec.ts";
 import type { DeadLetter, DeadLetterOptions } from "../../../client/handler.ts";
-import type { HandlerError, HandlerState } from "../../../client/handler-state.ts";
+import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
 import { errorSummary, letterRange, replaySize } from "../../../client/wording/handlers.ts";
 import { count, distance, span, time, visible, visibleLines } from "../../../client/wording/text.ts";
@@ -94,7 +94,9 @@ export const handlers = commandSet("Show and control the functions that your Wor
     example: "invoicing",
     takes: { name, log },
     async run({ name, log }) {
-      const letters = await Array.fromAsync(connect().timberline.handler(name).deadLetters({ log }));
+      const letters: DeadLetter[] = [];
+      for await (const letter of connect().timberline.handler(name).deadLetters({ log }))
+        letters.push(letter);
       if (globalOptions.json) for (const letter of letters) await write(`${visible(letterJson(letter))}\n`);
       else await write(`${lettersText(letters)}\n`);
     },
@@ -157,22 +159,22 @@ function start(text: string): "earliest" | Date | number {
 const errorText = (error: HandlerError | null): string =>
   error === null ? "" : `record ${error.seq} of ${error.log}: ${errorSummary(error.message)}`;
 
-const lagOf = ({ lag, complete }: HandlerState): string => `${lag}${complete ? "" : " or more"}`;
+const lagOf = ({ lag, complete }: HandlerSummary): string => `${lag}${complete ? "" : " or more"}`;
 
 const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
 
+/** The columns in which `handlers ls` and `status` show a handler. */
+export const handlerColumns = ["handler", "logs", "state", "lag", "lag age", "dead letters"];
+
+export function handlerRow(handler: HandlerSummary): readonly (string | number)[] {
+  const { name, pattern, status, lagAgeMs, deadLetters } = handler;
+  return [name, pattern ?? "", status, lagOf(handler), ageText(lagAgeMs), deadLetters];
+}
+
 function listText(all: readonly HandlerState[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
-  const rows = all.map((one) => [
-    one.name,
-    one.pattern ?? "",
-    one.status,
-    lagOf(one),
-    ageText(one.lagAgeMs),
-    one.deadLetters,
-    errorText(one.lastError),
-  ]);
-  return table(["handler", "logs", "state", "lag", "lag age", "dead letters", "last error"], rows);
+  const rows = all.map((one) => [...handlerRow(one), errorText(one.lastError)]);
+  return table([...handlerColumns, "last error"], rows);
 }
 
 function stateText(state: HandlerState): string {

@@ -28,6 +28,7 @@ import { command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect } from "../connect.ts";
 import { exitCodes, Failure, sentenceOf } from "../failure.ts";
 import { answer, styled, table } from "../output.ts";
+import { handlerColumns, handlerRow } from "./handlers.ts";
 
 /** How often the nodes are asked, ms. */
 const everyMs = 1_000;
@@ -76,7 +77,7 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const headline = (what: string): string =>
     `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
   if (status.shards !== undefined)
-    return `${headline(`${status.shards.length} shards`)}${shardsText(status.shards)}\n\n\`timberline status --shard ID\` shows the nodes of a shard.${replacementsText(status)}`;
+    return `${headline(`${status.shards.length} shards`)}${shardsText(status.shards)}\n\n\`timberline status --shard ID\` shows the nodes of a shard.${handlersText(status)}${replacementsText(status)}`;
   const rows = status.members.map((member) => [
     member.id,
     member.region,
@@ -87,7 +88,16 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   ]);
   const head = ["node", "region", "role", "last entry", "lag", "storage"];
   const shard = status.shard === undefined ? "" : `shard ${status.shard}  `;
-  return headline(`${shard}term ${status.term}`) + table(head, rows) + replacementsText(status);
+  return (
+    headline(`${shard}term ${status.term}`) +
+    table(head, rows) +
+    handlersText(status) +
+    replacementsText(status)
+  );
+}
+
+function handlersText({ handlers }: ClusterStatus): string {
+  return handlers === undefined ? "" : `\n\n${table(handlerColumns, handlers.map(handlerRow))}`;
 }
 
 /** A paragraph for each shard whose leader has ever replaced a member. */

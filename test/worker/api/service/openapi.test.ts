@@ -87,6 +87,16 @@ describe("the OpenAPI document", () => {
     ];
     const others = [
       "get /metrics",
+      "get /v1/handlers",
+      "get /v1/handlers/{handler}",
+      "delete /v1/handlers/{handler}",
+      "post /v1/handlers/{handler}/pause",
+      "post /v1/handlers/{handler}/resume",
+      "get /v1/handlers/{handler}/replay",
+      "post /v1/handlers/{handler}/replay",
+      "get /v1/handlers/{handler}/dead-letters",
+      "post /v1/handlers/{handler}/dead-letters/retry",
+      "post /v1/handlers/{handler}/dead-letters/dismiss",
       "get /v1/cluster",
       "get /v1/cluster/tenants",
       "get /v1/cluster/tenants/{prefix}",

@@ -1,0 +1,101 @@
+import { useRef } from "preact/hooks";
+import type { DeadLetter, DeadLetterOptions, Handler } from "../../client/handler.ts";
+import type { HandlerSummary } from "../../client/handler-state.ts";
+import { letterRange } from "../../client/wording/handlers.ts";
+import { count } from "../../client/wording/text.ts";
+import { useQuery } from "../hooks.ts";
+import { LogLink } from "../logs/names.tsx";
+import { shownOf } from "../logs/record-item.tsx";
+import { useSession } from "../session.ts";
+import { type Change, ChangeButton, Failure, Refresh, Time } from "../widgets.tsx";
+import { ErrorText } from "./handler-card.tsx";
+
+/** The most letters that are shown. */
+const shownMax = 100;
+
+interface DeadLettersProps {
+  readonly of: HandlerSummary;
+  readonly onDone: () => void;
+}
+
+/** A handler's open dead letters, to retry or dismiss. */
+export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadLettersProps) {
+  const { client, allows, isUserActive } = useSession();
+  const handler = client.handler(name);
+  // The list wakes all shards. So it follows the number of letters only for a person who is there.
+  const followed = useRef(deadLetters);
+  if (isUserActive) followed.current = deadLetters;
+  const query = useQuery((signal) => firstLetters(handler, signal), followed.current);
+  const onChanged = (): void => {
+    query.refetch();
+    onDone();
+  };
+  const buttonsFor = (letter?: DeadLetter) =>
+    allows("admin") && (
+      <div class="row">
+        {status !== "removed" && <ChangeButton change={retry(handler, letter)} onDone={onChanged} />}
+        <ChangeButton change={dismiss(handler, letter)} onDone={onChanged} />
+      </div>
+    );
+  return (
+    <section>
+      <div class="row">
+        <h2 class="grow">Dead letters</h2>
+        {buttonsFor()}
+      </div>
+      <Failure of={query.error} />
+      <ul class="stack">
+        {query.value?.map((letter) => (
+          <li key={`${letter.log} ${letter.seq} ${letter.failedAt}`} class="card stack reader">
+            <div class="row">
+              <span class="grow">
+                Record {letterRange(letter)} of <LogLink to={letter.log} />{" "}
+                <span class="state">
+                  <Time at={letter.failedAt} />, after {count(letter.attempts, "attempt")}
+                </span>
+              </span>
+              {buttonsFor(letter)}
+            </div>
+            <ErrorText of={letter.error} />
+            {letter.record && <pre>{shownOf(letter.record).text}</pre>}
+          </li>
+        ))}
+      </ul>
+      {deadLetters > shownMax && (
+        <p class="soft">
+          These are the first {shownMax}. <code>timberline handlers dead-letters {name}</code> lists all.
+        </p>
+      )}
+      <Refresh of={query} />
+    </section>
+  );
+}
+
+async function firstLetters(handler: Handler, signal: AbortSignal): Promise<readonly DeadLetter[]> {
+  const letters: DeadLetter[] = [];
+  for await (const letter of handler.deadLetters({ signal })) {
+    letters.push(letter);
+    if (letters.length === shownMax) break;
+  }
+  return letters;
+}
+
+// Without a letter, these mean all letters.
+
+const selectionOf = (letter?: DeadLetter): DeadLetterOptions => ({ log: letter?.log, seq: letter?.seq });
+
+const recordsOf = (letter?: DeadLetter): string =>
+  letter ? `record ${letterRange(letter)} of ${letter.log}` : "the record of each dead letter";
+
+const retry = (handler: Handler, letter?: DeadLetter): Change => ({
+  name: letter ? "Retry" : "Retry all",
+  says: `The handler ${handler.name} gets ${recordsOf(letter)} once more. A success closes the letter.`,
+  run: () => handler.retryDeadLetters(selectionOf(letter)),
+});
+
+const dismiss = (handler: Handler, letter?: DeadLetter): Change => ({
+  name: letter ? "Dismiss" : "Dismiss all",
+  says: `The handler ${handler.name} leaves ${recordsOf(letter)} unhandled, and the letter is closed.`,
+  isFinal: true,
+  run: () => handler.dismissDeadLetters(selectionOf(letter)),
+});

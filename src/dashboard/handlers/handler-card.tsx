@@ -1,0 +1,114 @@
+import type { Handler } from "../../client/handler.ts";
+import type { HandlerError, HandlerSummary } from "../../client/handler-state.ts";
+import { errorSummary } from "../../client/wording/handlers.ts";
+import { span, visibleLines } from "../../client/wording/text.ts";
+import { LogLink } from "../logs/names.tsx";
+import { useSession } from "../session.ts";
+import { type Change, ChangeButton, Fact, ReaderCard, Time } from "../widgets.tsx";
+import { replay } from "./replay.tsx";
+
+interface HandlerCardProps {
+  readonly state: HandlerSummary;
+  /** The log beside which the card stands. A replay moves only that log. */
+  readonly log?: string;
+  readonly onDone: () => void;
+}
+
+/** How far a handler is over all its logs, and what an operator can do with it. */
+export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
+  const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters } = state;
+  const { client, allows } = useSession();
+  const href = `#/handlers/${name}`;
+  const changes = changesOf[status].map((change) => change(client.handler(name), log));
+  return (
+    <ReaderCard kind="Handler" name={name} state={status} href={href}>
+      <dl class="facts">
+        {pattern !== null && (
+          <>
+            <Fact name="Logs">{pattern}</Fact>
+            <Fact name={log === undefined || log === pattern ? "Lag" : "Lag in all"}>
+              {`${complete ? "" : "≥ "}${lag.toLocaleString("en")}`}
+            </Fact>
+          </>
+        )}
+        {lagAgeMs > 0 && <Fact name="Lag age">{span(lagAgeMs)}</Fact>}
+        <Fact name="Dead letters">
+          {deadLetters === 0 ? (
+            "none"
+          ) : (
+            <a class="warning" href={href}>
+              {deadLetters.toLocaleString("en")} open
+            </a>
+          )}
+        </Fact>
+      </dl>
+      {status === "removed" && <p>It is no longer in the Worker's code.</p>}
+      {lastError && <LastError of={lastError} />}
+      {allows("admin") && (
+        <div class="row">
+          {changes.map((change) => (
+            <ChangeButton key={change.name} change={change} onDone={onDone} />
+          ))}
+        </div>
+      )}
+    </ReaderCard>
+  );
+}
+
+function LastError({ of: { log, seq, at, retryAt, message } }: { readonly of: HandlerError }) {
+  return (
+    <div>
+      <p class="state">
+        Record {seq.toLocaleString("en")} of <LogLink to={log} /> failed <Time at={at} />.{" "}
+        {retryAt !== null && retryAt > Date.now() && (
+          <>
+            The next attempt is <Time at={retryAt} />.
+          </>
+        )}
+      </p>
+      <ErrorText of={message} />
+    </div>
+  );
+}
+
+/** An error's first line, which opens to show its stack. */
+export function ErrorText({ of: error }: { readonly of: string }) {
+  const stack = error.split("\n").slice(1).join("\n");
+  const summary = <code>{errorSummary(error)}</code>;
+  if (stack === "") return summary;
+  return (
+    <details>
+      <summary>{summary}</summary>
+      <pre>{visibleLines(stack)}</pre>
+    </details>
+  );
+}
+
+const pause = (handler: Handler): Change => ({
+  name: "Pause",
+  says: `The handler ${handler.name} gets no records of any of its logs until you resume it. Appends go on.`,
+  run: () => handler.pause(),
+});
+
+const resume = (handler: Handler): Change => ({
+  name: "Resume",
+  says: `The handler ${handler.name} goes on in all its logs. A record that failed is tried again at once.`,
+  run: () => handler.resume(),
+});
+
+const retryNow = (handler: Handler): Change => ({ ...resume(handler), name: "Try now" });
+
+const remove = (handler: Handler): Change => ({
+  name: "Delete",
+  says: `This deletes the positions and dead letters of ${handler.name}. If you deploy it again, it is new.`,
+  isFinal: true,
+  run: () => handler.delete(),
+});
+
+const changesOf: Readonly<Record<HandlerSummary["status"], readonly (typeof replay)[]>> = {
+  active: [pause, replay],
+  failing: [pause, retryNow, replay],
+  stopped: [pause, resume, replay],
+  paused: [resume, replay],
+  removed: [remove],
+};

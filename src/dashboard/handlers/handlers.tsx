@@ -1,0 +1,86 @@
+import type { HandlerLog } from "../../client/handler-state.ts";
+import { errorSummary } from "../../client/wording/handlers.ts";
+import { span } from "../../client/wording/text.ts";
+import { useClusterState } from "../cluster-state.tsx";
+import { useQuery } from "../hooks.ts";
+import { statusPollMs } from "../intervals.ts";
+import { LogLink } from "../logs/names.tsx";
+import { useSession } from "../session.ts";
+import { type Column, Failure, Table } from "../widgets.tsx";
+import { DeadLetters } from "./dead-letters.tsx";
+import { HandlerCard } from "./handler-card.tsx";
+
+const example = `import { handle } from "timberline";
+
+handle("greeter", { logs: "hello" }, (record, { emit }) => {
+  emit("greetings", { json: { to: record.json } });
+});`;
+
+/** The view of all handlers, or of the one that `rest` names. Asking for their state wakes no node. */
+export function Handlers({ rest: name }: { readonly rest: string }) {
+  const { client } = useSession();
+  const cluster = useClusterState();
+  const { value, error, refetch } = useQuery(
+    (signal) => client.handlers({ signal }),
+    "",
+    statusPollMs.others,
+  );
+  const chosen = value?.find((state) => state.name === name);
+  const onDone = (): void => {
+    refetch();
+    cluster.refetch();
+  };
+  if (chosen !== undefined)
+    return (
+      <>
+        <h1>
+          <a href="#/handlers">Handlers</a> / {name}
+        </h1>
+        <Failure of={error} />
+        <HandlerCard state={chosen} onDone={onDone} />
+        {chosen.logs.length > 0 && (
+          <section>
+            <h2>Logs with work</h2>
+            <Table columns={logColumns} rows={chosen.logs} by="name" />
+          </section>
+        )}
+        {chosen.deadLetters > 0 && <DeadLetters key={name} of={chosen} onDone={onDone} />}
+      </>
+    );
+  return (
+    <>
+      <h1>Handlers</h1>
+      <Failure of={error} />
+      {value && name !== "" && <p class="notice">There is no handler {name}.</p>}
+      {value?.length === 0 && (
+        <div class="card stack empty">
+          <h2>There are no handlers.</h2>
+          <p>A handler is a function in your Worker that runs when records arrive:</p>
+          <pre>{example}</pre>
+        </div>
+      )}
+      <div class="cards">
+        {value?.map((state) => (
+          <HandlerCard key={state.name} state={state} onDone={onDone} />
+        ))}
+      </div>
+    </>
+  );
+}
+
+const logColumns: readonly Column<HandlerLog>[] = [
+  { title: "Log", class: "head", cell: ({ name }) => <LogLink to={name} /> },
+  { title: "Next record", class: "number", cell: ({ position }) => position.toLocaleString("en") },
+  { title: "Lag", class: "number", cell: ({ lag }) => lag.toLocaleString("en") },
+  { title: "Lag age", class: "number", cell: ({ lagAgeMs }) => span(lagAgeMs) },
+  {
+    title: "Error",
+    class: "wraps",
+    cell: ({ status, lastError }) =>
+      lastError && (
+        <>
+          <span class="badge bad">{status}</span> {errorSummary(lastError.message)}
+        </>
+      ),
+  },
+];

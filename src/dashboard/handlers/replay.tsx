@@ -1,0 +1,52 @@
+import { useState } from "preact/hooks";
+import type { Handler, ReplayOptions } from "../../client/handler.ts";
+import { replaySize } from "../../client/wording/handlers.ts";
+import { useQuery } from "../hooks.ts";
+import { type Change, Check, Failure, Field } from "../widgets.tsx";
+
+/** A replay of one log, or of all. It can be confirmed only while the dialog shows its size. */
+export const replay = (handler: Handler, log: string | undefined): Change => ({
+  name: "Replay",
+  says: (
+    <>
+      The handler {handler.name} gets the records of {log ?? "all its logs"} again, with the same ids.
+      {log && " A later number skips records."} An empty field means the earliest record.
+    </>
+  ),
+  fields: <ReplayFields handler={handler} log={log} />,
+  isFinal: true,
+  async run({ from = "", counted, emit }) {
+    if (counted !== from) throw new Error("The records are not counted yet.");
+    await handler.replay({ ...rangeOf(log, from), emit: emit !== undefined });
+  },
+});
+
+function rangeOf(log: string | undefined, from: string): ReplayOptions {
+  if (from === "") return { log };
+  return { log, from: log === undefined ? new Date(from) : Number(from) };
+}
+
+function ReplayFields({ handler, log }: { readonly handler: Handler; readonly log: string | undefined }) {
+  const [from, setFrom] = useState("");
+  const { value, error } = useQuery(
+    async (signal) => ({ from, size: await handler.replay({ ...rangeOf(log, from), dryRun: true, signal }) }),
+    from,
+  );
+  const field =
+    log === undefined
+      ? ({ label: "Since", type: "datetime-local" } as const)
+      : ({ label: "From record", type: "number", min: 0 } as const);
+  return (
+    <>
+      <Field {...field} name="from" onInput={({ currentTarget }) => setFrom(currentTarget.value)} />
+      <Check label="Emit the outputs again" name="emit" type="checkbox" />
+      {value && <input type="hidden" name="counted" value={value.from} />}
+      <Failure of={error} />
+      {error === undefined && (
+        <p role="status" class="notice">
+          {value?.from === from ? `This repeats ${replaySize(value.size)}.` : "Counting the records …"}
+        </p>
+      )}
+    </>
+  );
+}
