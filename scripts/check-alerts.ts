@@ -24,7 +24,8 @@ function hastyRules(): string {
   const inMinutes = rules.replaceAll(/\b1h\b/g, "60m");
   return inMinutes
     .replaceAll(/\b([0-9]+)m\b/g, (_, minutes) => `${Number(minutes) * 2}s`)
-    .replaceAll("> 600", "> 20");
+    .replaceAll("> 600", "> 20")
+    .replaceAll("lag_seconds > 300", "lag_seconds > 10");
 }
 
 async function until(what: string, isThere: () => Promise<boolean>): Promise<void> {
@@ -68,6 +69,10 @@ try {
         await victim.append(5);
         return (await prometheus.count(query)) > 0;
       });
+  await fires("TimberlineHandlerFails");
+  await fires("TimberlineHandlerStopped");
+  await fires("TimberlineHandlerBehind");
+  await fires("TimberlineDeadLetters");
   await fires("TimberlineConsumerStandsStill");
   await fires("TimberlineUnsteadyLeadership", async () => {
     const { leader } = await currentLeader(cluster.url);

@@ -16,10 +16,10 @@ const promtool = (args: readonly string[], input = ""): void => {
 };
 
 {
-  await using cluster = await startTimberline();
+  await using cluster = await startTimberline({ worker: "test/monitoring/worker/worker.ts" });
   await new Victim(cluster.url).neglect();
   const metrics = new URL("/metrics?consumers=orders", cluster.url);
-  for (let text = ""; !text.includes("waits"); ) {
+  for (let text = ""; !text.includes("timberline_consumer_"); ) {
     text = await (await fetch(metrics)).text();
     promtool(["check", "metrics"], text);
   }

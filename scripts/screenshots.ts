@@ -35,12 +35,12 @@ const pictures: readonly (Picture & { readonly view: string })[] = [
   {
     name: "logs",
     view: "logs",
-    shows: (page: Page) => page.getByRole("link", { name: "dead-letters/" }),
+    shows: (page: Page) => page.getByRole("link", { name: "invoices" }),
   },
   {
     name: "log",
     view: "logs/orders",
-    shows: (page: Page) => page.getByText("has no price"),
+    shows: (page: Page) => page.getByRole("article", { name: "Handler invoicing" }),
   },
   { name: "rates", view: "rates", shows: (page: Page) => page.locator("canvas").first() },
 ];
@@ -74,6 +74,13 @@ async function takePictures(browser: Browser, url: string): Promise<void> {
     );
     await setTimeout(watchedMs);
     for (const { page, picture } of opened) await take(page, picture);
+    // This comes last, because dead letters put a warning on each view.
+    await client
+      .log("orders")
+      .append([17_001, 17_002].map((order) => ({ json: { order, item: "gift card" } })));
+    const page = await open(browser, `${url}/#/handlers/invoicing`);
+    await page.getByText("2 dead letters").waitFor();
+    await take(page, { name: "handler", shows: () => page.getByText("17002 has no price") });
   } finally {
     closing.abort();
     await selling;

@@ -48,10 +48,11 @@ export class Victim {
     await Promise.all(Array.from({ length: 12 }, append));
   }
 
-  /** A consumer that stands still, and a refused append. */
+  /** A consumer that stands still, handlers that fail, and a refused append. */
   async neglect(): Promise<void> {
     await this.#send("PUT", "/v1/logs/orders");
     await this.#send("PUT", "/v1/logs/flood");
+    await this.#send("POST", "/v1/logs/bad/records", { records: [{ json: "bad" }] });
     await this.append(2);
     await this.#send("PUT", "/v1/logs/orders/consumers/slow", { position: 1 });
     for (let nth = 0; nth < 3; nth += 1)

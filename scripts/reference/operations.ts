@@ -9,8 +9,9 @@ type Route = readonly [method: string, path: string, operation: Operation];
 const json = "application/json";
 
 /**
- * The test of the docs does not run their examples: they need a split or a cluster in trouble, or answer with problems although
- * all is well. They are no `text`, which would be the output of the example before.
+ * The test of the docs does not run their examples: they need a handler, a split or a cluster in trouble, or
+ * answer with problems although all is well. They are no `text`, which would be the output of the example
+ * before.
  */
 const notRun: readonly string[] = [
   "splitShard",
@@ -111,7 +112,7 @@ function exampleOfRoute([method, path, operation]: Route): readonly string[] {
   const taken = answer.content?.[json];
   const shown = taken && exampleOf(taken.schema);
   return [
-    block(notRun.includes(operationId) ? "md" : "sh", command.join(" \\\n  ")),
+    block(notRun.includes(operationId) || path.includes("{handler}") ? "md" : "sh", command.join(" \\\n  ")),
     ...(shown === undefined ? [] : [block("json", jsonText(shown))]),
   ];
 }

@@ -12,7 +12,6 @@ export async function fillShop(client: Timberline): Promise<void> {
   await orders.create({ retention: { ageMs: 90 * day } });
   for (let first = 0; first < 12_000; first += 1_000)
     await orders.append(Array.from({ length: 1_000 }, (_, n) => sale(first + n)));
-  await orders.append({ json: { order: 16_000, item: "gift card" } });
   await orders
     .consumer("search-index")
     .write({ position: 11_987, lease: { holder: "indexer-2", ttl_ms: 600_000 } });
@@ -34,7 +33,7 @@ export async function fillShop(client: Timberline): Promise<void> {
 
 /** Goes on selling until the signal is aborted. */
 export async function sell(orders: Log, signal: AbortSignal): Promise<void> {
-  for (let n = 12_001; !signal.aborted; n++) {
+  for (let n = 12_000; !signal.aborted; n++) {
     await orders.append(sale(n));
     await setTimeout(everyMs);
   }

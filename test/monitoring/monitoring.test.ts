@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { untilServed } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { appendText, createLog, readFrom } from "../cluster/requests.ts";
 
-const cluster = useCluster();
+const cluster = useCluster({ entryPoint: join(import.meta.dirname, "../browser/worker/handlers.ts") });
 /** By name, as the cluster gives them. */
 const types = new Map<string, string>();
 let text = "";

@@ -3,7 +3,6 @@ import type { LogRecord } from "../../client/codec.ts";
 import { size, visible, visibleLines } from "../../client/wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { formatJson } from "./format-json.ts";
-import { LogLink } from "./names.tsx";
 
 /** The most characters of a value in its line. */
 const lineMax = 400;

@@ -1,76 +1,107 @@
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { idleAfterMs, idlePollMs } from "../../../src/dashboard/intervals.ts";
+import { withCluster } from "../../../src/tools/local/cluster.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
+import type { Locator } from "../playwright.ts";
 import { expectInSight, expectSound, openView } from "./seen-page.ts";
 
 const cluster = useCluster({ entryPoint: fileURLToPath(new URL("../worker/handlers.ts", import.meta.url)) });
 const browser = useChromium();
 
-test("a handler beside its log is paused, resumed and replayed, and its dead letters are read", async () => {
-  const client = new Timberline({ url: cluster.url });
-  const invoices = async () => (await client.log("invoices").describe()).tail;
-  await client.log("sales/1").append([{ json: 0 }, { json: 5 }]);
+const log = (name: string) => new Timberline({ url: cluster.url }).log(name);
+const invoices = async () => (await log("invoices").describe()).tail;
+const zeros = (length: number) => Array.from({ length }, () => ({ json: 0 }));
+
+/** Presses a button, and confirms its dialog after `fill`. */
+async function act(within: Locator, name: string, fill?: (dialog: Locator) => Promise<void>): Promise<void> {
+  const dialog = within.page().getByRole("dialog");
+  await within.getByRole("button", { name, exact: true }).click();
+  await fill?.(dialog);
+  await dialog.getByRole("button", { name }).click();
+  await dialog.waitFor({ state: "detached" });
+}
+
+test("a handler beside its log is paused, resumed and replayed", async () => {
+  await log("sales/1").append({ json: 5 });
   await expect.poll(invoices).toBe(1);
   const opened = await openView(browser, cluster.url, "logs/sales/1");
-  const { page } = opened;
-  const card = page.getByRole("article", { name: "Handler invoicing" });
-  const act = async (name: string, from?: string): Promise<void> => {
-    await card.getByRole("button", { name }).click();
-    if (from) await page.getByLabel("From record").fill(from);
-    await page.getByRole("dialog").getByRole("button", { name }).click();
-    await page.getByRole("dialog").waitFor({ state: "detached" });
-  };
-  await card.getByText("The sale has no price").waitFor();
-  await act("Pause");
-  await client.log("sales/1").append([{ json: 6 }, { json: 7 }]);
-  await page.getByRole("button", { name: "Refresh" }).click();
-  await expect.poll(() => card.textContent()).toContain("pausedLag2");
-  await expectSound(opened);
-  await expectInSight(page);
-  await act("Resume");
+  const card = opened.page.getByRole("article", { name: "Handler invoicing" });
+  await act(card, "Pause");
+  await log("sales/1").append([{ json: 6 }, { json: 7 }]);
+  await card.filter({ hasText: /paused.*Lag in all2Lag age/ }).waitFor();
+  await expectInSight(opened.page);
+  await act(card, "Resume");
   await expect.poll(invoices).toBe(3);
-  await act("Replay", "3");
+  await act(card, "Replay", async (dialog) => {
+    await dialog.getByText("This repeats 3 records.").waitFor();
+    await dialog.getByLabel("From record").fill("2");
+    await dialog.getByText("This repeats 1 record.").waitFor();
+    await dialog.getByLabel("Emit the outputs again").check();
+    await expectSound(opened);
+  });
   await expect.poll(invoices).toBe(4);
-
-  await page.getByRole("link", { name: "Handlers" }).click();
-  await page.getByRole("heading", { name: "Handlers" }).waitFor();
-  await card.getByRole("link", { name: "1 record" }).click();
-  await page.locator("summary").getByText("The sale has no price").click();
-  await page.getByText("gave up on record 0 of sales/1").waitFor();
-  await page.close();
+  await opened.page.close();
 });
 
-test("a log that is left open asks nothing that wakes the cluster, until somebody comes back", async () => {
-  const client = new Timberline({ url: cluster.url });
-  await client.log("sales/2").create();
+test("dead letters that are left open are not listed again, until somebody comes back", async () => {
+  await log("sales/2").append(zeros(1));
   const { page } = await browser.open("about:blank");
   await page.clock.install();
-  await page.goto(`${cluster.url}/#/logs/sales/2`);
-  await page.getByRole("article").waitFor();
+  await page.goto(`${cluster.url}/#/handlers/invoicing`);
+  await page.getByText("Record 0 of sales/2").waitFor();
   await page.clock.fastForward(idleAfterMs);
   await page.getByText("once a minute").waitFor();
   let asked = 0;
-  let statuses = 0;
-  page.on("request", (request) => (asked += Number(request.url().includes("/v1/handlers"))));
-  page.on("requestfinished", (request) => (statuses += Number(/\/cluster(\?|$)/.test(request.url()))));
-  // A jump of the clock ends a request in flight, which then comes again. So the page may need some rounds to become quiet.
-  const askedAfterWrite = async (log: string, stepMs: number): Promise<number> => {
-    asked = 0;
-    await client.log(log).append({ json: 1 });
-    statuses = 0;
-    await expect
-      .poll(() => page.clock.fastForward(stepMs).then(() => statuses), { interval: 150 })
-      .toBeGreaterThan(2);
-    return asked;
-  };
-  await expect.poll(() => askedAfterWrite("sales/2", idlePollMs / 6), { timeout: 60_000 }).toBe(0);
+  page.on("request", (request) => (asked += Number(request.url().includes("/dead-letters"))));
+  const later = () =>
+    page.clock.fastForward(idlePollMs / 6).then(() => page.getByRole("article").innerText());
+  // The second round gives a request after the first one time to show.
+  for (const open of ["3 open", "5 open"]) {
+    await log("sales/2").append(zeros(2));
+    await expect.poll(later, { interval: 150, timeout: 60_000 }).toContain(open);
+  }
+  expect(asked).toBe(0);
   await page.mouse.move(10, 10);
-  await expect.poll(() => asked).toBeGreaterThan(0);
-  // Between regions the question itself may write. So writes elsewhere must not keep the page asking.
-  const askedInUse = () => page.keyboard.press("Shift").then(() => askedAfterWrite("elsewhere", 5_000));
-  await expect.poll(askedInUse, { timeout: 60_000 }).toBe(0);
+  await page.getByText("Record 4 of sales/2").waitFor();
   await page.close();
+});
+
+test("errors open to their stacks, and dead letters are dismissed and retried, one or all", async () => {
+  await log("sales/3").append({ json: -1 });
+  const opened = await openView(browser, cluster.url, "handlers");
+  const { page } = opened;
+  await page.getByRole("link", { name: "5 open" }).click();
+  await page.getByRole("row", { name: /sales\/3.+failing Error: The bank answered 503$/ }).waitFor();
+  const letter = (seq: number) => page.getByRole("listitem").filter({ hasText: `Record ${seq} of sales/2` });
+  await letter(0).getByText("The sale has no price").click();
+  await letter(0)
+    .getByText(/^\s*at /)
+    .waitFor();
+  await expectSound(opened);
+  await expectInSight(page);
+
+  const before = await invoices();
+  await log("free").create();
+  await act(letter(0), "Dismiss");
+  await act(letter(1), "Retry");
+  await page.getByText("3 open").waitFor();
+  await letter(1).waitFor({ state: "detached" });
+  await act(page.getByRole("main"), "Retry all");
+  await page.getByRole("heading", { name: "Dead letters" }).waitFor({ state: "detached" });
+  expect(await invoices()).toBe(before + 4);
+  await page.close();
+});
+
+test("a handler that is no longer in the code is deleted", async () => {
+  await cluster.stop();
+  await withCluster({ data: join(cluster.directory, "data"), nodes: 3, port: 0 }, async ({ url }) => {
+    const { page } = await openView(browser, url, "handlers");
+    await act(page.getByRole("article").filter({ hasText: "removed" }), "Delete");
+    await page.getByText("There are no handlers.").waitFor();
+    await page.close();
+  });
 });

@@ -1,9 +1,11 @@
-import { client, handle } from "../../../src/index.ts";
+import { client, handle, NonRetryableError } from "../../../src/index.ts";
 
 export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
-// It appends without an id, so that a replay can be seen.
-handle<number>("invoicing", { logs: "sales/*", maxRetries: 0 }, async ({ records }) => {
-  if (records.some(({ json }) => json === 0)) throw new Error("The sale has no price");
-  await client.log("invoices").append(records.map(({ json }) => ({ json })));
+// A sale of 0 is bad until the log `free` exists. A sale below 0 keeps failing.
+handle<number>("invoicing", { logs: "sales/*", retryDelay: "10m" }, async ({ json }, { emit }) => {
+  if (json < 0) throw new Error("The bank answered 503");
+  if (json === 0 && (await client.logsPage({ prefix: "free" })).logs.length === 0)
+    throw new NonRetryableError("The sale has no price");
+  emit("invoices", { json });
 });

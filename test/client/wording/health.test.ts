@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterMember, ClusterStatus, ShardSplit } from "../../../src/client/cluster-status.ts";
+import type { HandlerSummary } from "../../../src/client/handler-state.ts";
 import { healthOf, lacksMajority, toleranceText } from "../../../src/client/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
@@ -207,5 +208,40 @@ describe("the health of a shard that splits, or needs to", () => {
     ],
   ])("is %s: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
+  });
+});
+
+describe("the health of handlers", () => {
+  const handler = (facts: Partial<HandlerSummary>): HandlerSummary => ({
+    name: "bill",
+    pattern: "*",
+    status: "active",
+    lag: 0,
+    lagAgeMs: 0,
+    lastError: null,
+    deadLetters: 0,
+    failingLogs: 0,
+    stoppedLogs: 0,
+    complete: true,
+    ...facts,
+  });
+
+  test.each<[string, string, Partial<HandlerSummary>]>([
+    ["warning", "bill is failing in 200 logs", { status: "failing", failingLogs: 200 }],
+    ["warning", "bill has stopped in 1 log", { status: "stopped", stoppedLogs: 1, deadLetters: 1 }],
+    ["warning", "bill has 1 dead letter", { status: "paused", deadLetters: 1 }],
+    ["warning", "bill is 1 min behind", { lag: 1, lagAgeMs: 85_000 }],
+    ["well", "All is well", { lag: 50_000, lagAgeMs: 10_000 }],
+    ["well", "All is well", { status: "paused", lagAgeMs: 85_000, failingLogs: 1 }],
+  ])("is %s: %s", (level, text, facts) => {
+    const health = healthOf(status(three, { handlers: [handler(facts)] }));
+    expect(health).toEqual({ level, text: expect.stringContaining(text) });
+  });
+
+  test("shows beside a warning about nodes, the worst handler first, but not in an outage", () => {
+    const handlers = [handler({ deadLetters: 1 }), handler({ name: "mail", status: "stopped" })];
+    const { text } = healthOf(status([member(1)], { handlers }));
+    expect(text).toMatch(/no node may fail.+mail has stopped.+other trouble in handler bill/);
+    expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });
 });

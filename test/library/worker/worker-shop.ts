@@ -1,6 +1,6 @@
 import { Hono } from "hono";
 import * as z from "zod";
-import { client, type HandlerContext, type HandlerOptions, handle, timberline } from "../../../src/index.ts";
+import { client, type HandlerContext, handle, timberline } from "../../../src/index.ts";
 
 export { TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
@@ -12,13 +12,7 @@ handle("invoicing", options, async ({ json }, { emit, env }: HandlerContext<{ CU
   await client.log("calls").append({ json: json.price });
 });
 
-export default new Hono()
-  .post("/declare/:name", async (c) => {
-    handle(c.req.param("name"), await c.req.json<HandlerOptions>(), () => {});
-    return c.text("declared");
-  })
-  .route(
-    "/log",
-    timberline({ authorize: () => ({ actions: ["read", "append", "admin"], prefix: "orders/" }) }),
-  )
-  .onError((error, c) => c.text(String(error)));
+export default new Hono().route(
+  "/log",
+  timberline({ authorize: () => ({ actions: ["read", "append", "admin"], prefix: "orders/" }) }),
+);

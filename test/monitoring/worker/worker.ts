@@ -1,10 +1,20 @@
 import { TimberlineNode } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
+import { handle } from "../../../src/runner/handle.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 
 export { TimberlineRunner } from "../../../src/runner/timberline-runner.ts";
+
+function fail(): never {
+  throw new Error("the service is down");
+}
+
+// One record in the log `bad` gets each of these into another kind of trouble.
+handle("retries", { logs: "bad", maxRetries: Infinity }, fail);
+handle("stops", { logs: "bad", maxRetries: 0, onFailure: "stop" }, fail);
+handle("gives-up", { logs: "bad", maxRetries: 0 }, fail);
 
 /** By node, such as `main/2`. All objects of a local cluster share their memory. */
 const faults = new Map<string, Fault>();

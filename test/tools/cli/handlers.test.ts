@@ -10,13 +10,10 @@ const directory = mkdtempSync(join(tmpdir(), "timberline-handlers-"));
 const worker = join(import.meta.dirname, "../../library/worker/worker-shop.ts");
 const patience = { timeout: 30_000 };
 
-async function startShop(SHARDS: string) {
-  const cluster = await startTimberline({
-    worker,
-    path: "/log",
-    token: "t",
-    vars: { CURRENCY: "EUR", SHARDS },
-  });
+/** Starts the shop's Worker, or with `{}` one without handlers, on the same data. */
+async function startShop(code: { readonly worker?: string; readonly path?: string }) {
+  const vars = { SHARDS: "2", ...(code.worker && { CURRENCY: "EUR" }) };
+  const cluster = await startTimberline({ ...code, data: join(directory, "data"), token: "t", vars });
   const client = new Timberline({ url: cluster.url, token: "t" });
   const program = new Program(directory, { TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: "t" });
   return {
@@ -28,65 +25,71 @@ async function startShop(SHARDS: string) {
       expect(code, stderr).toBe(0);
       return stdout;
     },
-    caughtUp: () => expect.poll(() => client.handlers(), patience).toMatchObject([{ lag: 0 }]),
+    async refusal(...args: string[]) {
+      const { code, stderr } = await program.run(...args);
+      expect(code).not.toBe(0);
+      return stderr;
+    },
+    caughtUp: () =>
+      expect.poll(() => client.handlers(), patience).toMatchObject([{ logs: [], complete: true }]),
   };
 }
 
-const shop = await startShop("2");
+let shop = await startShop({ worker, path: "/log" });
 afterAll(async () => {
   await shop.stop();
   rmSync(directory, { recursive: true });
 });
 
-test("a Worker's handler writes each invoice once: through a crash, a restore and a replay", async () => {
-  expect(await shop.run("handlers", "ls")).toContain("no log matches yet");
-  const orders = shop.client.log("orders/eu");
-  await orders.append([{ json: { price: 1 } }, { json: "broken" }, { json: { price: 2 } }]);
-  await shop.crash();
-  await expect.poll(() => shop.values("invoices"), patience).toEqual(["1 EUR", "2 EUR"]);
-  await shop.caughtUp();
-  expect(await shop.values("dead-letters/invoicing")).toMatchObject([{ seq: 1, record: { json: "broken" } }]);
-  expect(await orders.consumers().next()).toMatchObject({ done: true });
+test("a handler is paused and resumed, and a replay says its size and emits only on request", async () => {
   await shop.run("handlers", "pause", "invoicing");
-  await orders.append({ json: { price: 3 } });
-  expect(await shop.run("handlers", "ls")).toMatch(/invoicing\s+\S+\s+paused.+1.+1.+does not fit the schema/);
-  expect(await shop.run("handlers", "get", "invoicing")).toMatch(/orders\/eu.+active.+3.+1/);
-  await shop.run("backup", join(directory, "shop.backup"));
+  await shop.client.log("orders/eu").append([{ json: { price: 1 } }, { json: { price: 2 } }]);
+  expect(await shop.run("handlers", "ls")).toMatch(/invoicing +orders\/\* +paused +2 +\d+ m?s +0/);
+  expect(await shop.run("handlers", "get", "invoicing")).toMatch(/orders\/eu +active +0 +2/);
+  await shop.run("handlers", "resume", "invoicing");
+  await shop.caughtUp();
 
-  await using copy = await startShop("1");
-  await copy.client.handler("invoicing").pause();
-  await copy.run("restore", join(directory, "shop.backup"));
-  await copy.run("handlers", "resume", "invoicing");
-  await copy.caughtUp();
-  const before = (await shop.values("calls")).length;
-  const called = async () => new Set((await copy.values("calls")).slice(before));
-  expect(await called()).toEqual(new Set([3]));
-  await copy.run("handlers", "replay", "invoicing", "--yes");
-  await copy.caughtUp();
-  expect(await called()).toEqual(new Set([1, 2, 3]));
-  expect(await copy.values("invoices")).toEqual(["1 EUR", "2 EUR", "3 EUR"]);
-  expect(await copy.client.handlers({ log: "orders/eu" })).toMatchObject([{ deadLetters: 1 }]);
+  const replay = ["handlers", "replay", "invoicing"];
+  expect(await shop.refusal(...replay)).toContain(
+    "will repeat 2 records of all its logs. They emit nothing.",
+  );
+  await shop.run(...replay, "--yes");
+  await shop.caughtUp();
+  await shop.run(...replay, "--log", "orders/eu", "--from", "1", "--emit", "--yes");
+  await shop.caughtUp();
+  expect(await shop.values("calls")).toEqual([1, 2, 1, 2, 2]);
+  expect(await shop.values("invoices")).toEqual(["1 EUR", "2 EUR", "2 EUR"]);
 });
 
-test("a tenant can't see or change a handler, and nobody can use it as a consumer", async () => {
-  const tenant = new Timberline({ url: shop.url });
-  const refused = (asked: Promise<unknown>, kind: string) =>
-    expect(asked).rejects.toMatchObject({ problem: { kind } });
-  await refused(tenant.handlers({ log: "orders/eu" }), "forbidden");
-  await refused(tenant.handler("invoicing").pause(), "forbidden");
-  await refused(tenant.log("orders/eu").consumer("#invoicing").move(0), "invalid-request");
-  await refused(shop.client.handler("other").pause(), "handler-not-found");
-  await refused(shop.client.handler("invoicing").replay({ from: 1 }), "invalid-request");
+test("dead letters show in the status, keep their JSON, and are retried and dismissed", async () => {
+  const json = '{"user_id": 674342688083283970, "json": ["\\"},"]}';
+  await fetch(`${shop.url}/v1/logs/orders%2Fus/records`, {
+    method: "POST",
+    headers: { Authorization: "Bearer t", "Content-Type": "application/json" },
+    body: `{"records":[{"headers":{"json":"1"},"json":${json}},{"base64":"/w=="},{"data":"${"x".repeat(9_000)}"}]}`,
+  });
+  await shop.caughtUp();
+  expect(await shop.run("status")).toMatch(/invoicing has 3 dead letters.+invoicing +\S+ +active +0 +3/s);
+  const lines = (await shop.run("handlers", "dead-letters", "invoicing", "--json")).trim().split("\n");
+  expect(lines.map((line) => JSON.parse(line).record)).toMatchObject([{ seq: 0 }, { base64: "/w==" }, null]);
+  expect(lines[0]).toContain(`"json":${json}}`);
+
+  const dismiss = ["handlers", "dismiss", "invoicing"];
+  expect(await shop.refusal(...dismiss, "--yes")).toContain("either --log or --all");
+  expect(await shop.refusal(...dismiss, "--all")).toContain("Add --yes");
+  expect(await shop.run(...dismiss, "--log", "orders/us", "--seq", "1", "--yes")).toContain("1 dead letter.");
+  expect(await shop.run("handlers", "retry", "invoicing", "--all")).toContain("2 dead letters");
+  await shop.caughtUp();
+  const listed = await shop.run("handlers", "dead-letters", "invoicing");
+  expect(listed).toMatch(/error\norders\/us +0 .+ago +2 .+fit the schema.+\norders\/us +2 .+ago +2 .+\n$/);
 });
 
-test.each([
-  ["invoicing", {}, "declared twice"],
-  ["a b", {}, "a name has"],
-  ["a", { logs: "orders*" }, "logs must be"],
-  ["a", { from: "end" }, "from must be"],
-  ["a", { timeout: "1h" }, "timeout in ms must be"],
-])("the declaration of %s with %j throws", async (name, options, message) => {
-  const body = JSON.stringify({ logs: "a", ...options });
-  const response = await fetch(new URL(`/declare/${name}`, shop.url), { method: "POST", body });
-  expect(await response.text()).toContain(message);
+test("the state of a handler is deleted once it is no longer in the code", async () => {
+  expect(await shop.refusal("handlers", "rm", "invoicing", "--yes")).toContain("still declares invoicing");
+  await shop.stop();
+  shop = await startShop({});
+  await shop.caughtUp();
+  expect(await shop.refusal("handlers", "rm", "invoicing")).toContain("and 2 dead letters. Add --yes");
+  await shop.run("handlers", "rm", "invoicing", "--yes");
+  expect(await shop.run("handlers", "ls")).toContain("no handlers");
 });

@@ -120,6 +120,27 @@ describe("a signed token", () => {
   });
 
   test.each([
+    ["GET", "", "read"],
+    ["GET", "/h", "read"],
+    ["GET", "/h/replay", "read"],
+    ["GET", "/h/dead-letters", "read"],
+    ["POST", "/h/pause", "admin"],
+    ["POST", "/h/resume", "admin"],
+    ["POST", "/h/replay", "admin"],
+    ["POST", "/h/dead-letters/retry", "admin"],
+    ["POST", "/h/dead-letters/dismiss", "admin"],
+    ["DELETE", "/h", "admin"],
+  ])("may %s /v1/handlers%s only with %s on all logs", async (method, path, action) => {
+    const api = new Harness({ JWT_SECRET });
+    // The query is checked after the token, so its refusal shows that the token has passed.
+    const send = async (grant: Record<string, unknown>) =>
+      api.send(method, `/v1/handlers${path}?log=h&timeout_ms=0`, { headers: await bearer(grant) });
+    expect(await send({ prefix: "h" })).toMatchObject(forbidden);
+    expect(await send({ actions: all.filter((other) => other !== action) })).toMatchObject(forbidden);
+    expect(await send({ actions: [action] })).toMatchObject(problem(400, "invalid-request"));
+  });
+
+  test.each([
     ["GET", "consumers", null, "read"],
     ["GET", "consumers/c", null, "read"],
     ["PUT", "consumers/c", { position: 0 }, "append"],

@@ -1,0 +1,180 @@
+/** How the client and the routes spread a request over shards. The leaders' answers are scripted. */
+import { describe, expect, test } from "vitest";
+import { Timberline } from "../../../../src/client/index.ts";
+import { type Letter, letterId } from "../../../../src/core/handlers/state.ts";
+import { answerTo } from "../../../../src/protocol/transport/answers.ts";
+import type {
+  HandlerOperation,
+  HandlerRefusal,
+  HandlerResults,
+} from "../../../../src/protocol/transport/handlers.ts";
+import type { Answer } from "../../../../src/protocol/transport/requests.ts";
+import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
+import { fourShards } from "../cluster/four-shards.ts";
+import { problem } from "../harness.ts";
+
+const path = "/v1/handlers/bill";
+const shards = ["main", "main~4", "main~8", "main~c"];
+
+type Script = {
+  readonly [Kind in HandlerOperation["kind"]]?: (
+    shard: number,
+    operation: HandlerOperation & { readonly kind: Kind },
+  ) => HandlerResults[Kind] | HandlerRefusal;
+};
+
+const usual: Script = {
+  describe: () => ({ changedAt: 0, isDeclared: true }),
+  count: () => ({ logs: 0, records: 0, next: null }),
+  letters: () => ({ letters: [], next: null }),
+};
+const removed = () => ({ changedAt: 0, isDeclared: false });
+
+function lose(): never {
+  throw new TransportError("lost");
+}
+
+async function scripted(script: Script = {}) {
+  const api = await fourShards();
+  const operations: (HandlerOperation & { readonly shard: number })[] = [];
+  const ask = api.nodes.ask.bind(api.nodes);
+  api.nodes.ask = async (address, request, options) => {
+    if (request.kind !== "handler") return ask(address, request, options);
+    const { operation } = request;
+    const shard = shards.indexOf(address.shard);
+    operations.push({ ...operation, shard });
+    const kind: HandlerOperation["kind"] = operation.kind;
+    const result = (script[kind] ?? usual[kind])?.(shard, operation as never) ?? null;
+    const answer: Answer =
+      typeof result === "string" ? { kind: "handler-refused", reason: result } : { kind: "handler", result };
+    return { answer: answerTo(request, answer), members: null, shards: shards.length };
+  };
+  const url = "http://timberline.localhost";
+  const methods: string[] = [];
+  const client = new Timberline({
+    url,
+    fetch: (address, init) => api.request(init.method ?? "GET", address.slice(url.length), init),
+    onAttempt: ({ method }) => methods.push(method),
+  });
+  const sent = (kind: HandlerOperation["kind"]) => operations.filter((one) => one.kind === kind);
+  return { api, handler: client.handler("bill"), sent, methods };
+}
+
+const unknownOutcome = { problem: { kind: "outcome-unknown" } };
+
+describe("a change", () => {
+  test("has one stamp for all shards, above each of theirs", async () => {
+    const { handler, sent } = await scripted({
+      describe: (shard) => ({ changedAt: shard === 2 ? 9_000 : 0, isDeclared: true }),
+    });
+    await handler.pause();
+    expect(sent("pause")).toEqual(shards.map((_, shard) => ({ kind: "pause", at: 9_001, shard })));
+  });
+
+  test.each<[object, NonNullable<Script["describe"]>]>([
+    [problem(503, "no-leader"), lose],
+    [problem(503, "unavailable"), () => "handler-not-found"],
+  ])("does not begin while one shard can't take it: %j", async (refusal, odd) => {
+    const { api, sent } = await scripted({
+      describe: (shard, asked) => (shard === 2 ? odd(shard, asked) : { changedAt: 0, isDeclared: true }),
+    });
+    expect(await api.send("POST", `${path}/pause`)).toMatchObject(refusal);
+    expect(sent("pause")).toEqual([]);
+  });
+
+  test("is refused for certain only if no shard may have taken it", async () => {
+    const outcomeWith = async (last: () => null | "overtaken") => {
+      const { api } = await scripted({ pause: (shard) => (shard === 3 ? last() : "overtaken") });
+      return api.send("POST", `${path}/pause`);
+    };
+    expect(await outcomeWith(() => "overtaken")).toMatchObject(problem(409, "overtaken"));
+    expect(await outcomeWith(() => null)).toMatchObject(problem(503, "outcome-unknown"));
+    expect(await outcomeWith(lose)).toMatchObject(problem(503, "outcome-unknown"));
+  });
+
+  test.each([
+    ["replay", { seq: 1 }, problem(400, "invalid-body")],
+    ["replay", { log: "a", seq: 1, timestamp: 1 }, problem(400, "invalid-body")],
+    ["replay", { log: "a" }, problem(404, "log-not-found")],
+    ["dead-letters/dismiss", { seq: 1 }, problem(400, "invalid-body")],
+    ["dead-letters/retry", { log: "a" }, problem(404, "log-not-found")],
+    ["dead-letters/retry", { log: "a", seq: 1 }, problem(404, "dead-letter-not-found")],
+  ])("%s with %j is refused", async (action, body, refusal) => {
+    const { api } = await scripted();
+    expect(await api.sendJson("POST", `${path}/${action}`, body)).toMatchObject(refusal);
+  });
+});
+
+describe("a replay", () => {
+  test.each([
+    [12, { records: 48, complete: true }, 3],
+    [Infinity, { records: 200, complete: false }, 10],
+  ])("is counted in bounded requests, with %d pages in each shard", async (pages, size, requests) => {
+    const { handler, sent, methods } = await scripted({
+      count(_, { after }) {
+        const page = Number(after) + 1;
+        return { logs: 1, records: 1, next: page < pages ? String(page) : null };
+      },
+    });
+    expect(await handler.replay({ dryRun: true })).toEqual(size);
+    expect(methods).toHaveLength(requests);
+    expect(sent("replay")).toEqual([]);
+  });
+
+  test("is not sent again by the client", async () => {
+    const { handler, methods } = await scripted({ replay: lose });
+    await expect(handler.replay()).rejects.toMatchObject(unknownOutcome);
+    expect(methods).toEqual(["GET", "POST"]);
+  });
+});
+
+describe("dead letters", () => {
+  const facts = { count: 1, timestamp: 5, record: null, error: "bad", attempts: 1, failedAt: 6, emits: true };
+  const stored = [230, 0, 100, 7].map((length, shard) =>
+    Array.from({ length }, (_, seq): Letter => ({ ...facts, log: `log${9 - shard}`, seq })),
+  );
+  const letters: NonNullable<Script["letters"]> = (shard, { after, limit }) => {
+    const page = stored[shard]?.filter((one) => letterId(one) > (after ?? "")).slice(0, limit) ?? [];
+    return { letters: page, next: page.map(letterId)[limit - 1] ?? null };
+  };
+
+  test("of all shards are listed once and in order, in pages of 100", async () => {
+    const { handler, methods } = await scripted({ letters });
+    const listed: object[] = [];
+    for await (const { log, seq } of handler.deadLetters()) listed.push({ log, seq });
+    expect(stored.toReversed().flat()).toMatchObject(listed);
+    expect(methods).toHaveLength(4);
+  });
+
+  test("are each retried once, by their own shard", async () => {
+    const retried = shards.map((): string[] => []);
+    const { handler } = await scripted({
+      letters,
+      redrive(shard, { ids }) {
+        retried[shard]?.push(...ids);
+        return null;
+      },
+    });
+    expect(await handler.retryDeadLetters()).toEqual({ count: 337 });
+    expect(retried).toEqual(stored.map((own) => own.map(letterId)));
+  });
+
+  test("have an unknown outcome if a later page is refused", async () => {
+    const { handler } = await scripted({
+      letters,
+      dismiss: (_, { ids }) => (ids.length === 100 ? "handler-not-found" : null),
+    });
+    await expect(handler.dismissDeadLetters()).rejects.toMatchObject(unknownOutcome);
+  });
+});
+
+test("a deletion is only for a removed handler, and goes on until each shard is done", async () => {
+  expect(await (await scripted()).api.send("DELETE", path)).toMatchObject(problem(409, "handler-in-use"));
+  let pagesLeft = 3;
+  const { api, handler } = await scripted({
+    describe: (shard) => (shard === 1 && pagesLeft > 0 ? removed() : "handler-not-found"),
+    delete: (shard) => ({ isDone: shard !== 1 || --pagesLeft === 0 }),
+  });
+  await handler.delete();
+  expect(await api.send("DELETE", path)).toMatchObject(problem(404, "handler-not-found"));
+});

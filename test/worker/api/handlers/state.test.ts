@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { declarations } from "../../../../src/protocol/handlers/declarations.ts";
+import type { HandlerStatus } from "../../../../src/protocol/transport/handlers.ts";
+import { define } from "../../../../src/runner/definition.ts";
+import { fourShards, report, stop } from "../cluster/four-shards.ts";
+import { Harness, problem } from "../harness.ts";
+
+const path = "/v1/handlers/bill";
+const idle: HandlerStatus = {
+  name: "bill",
+  pattern: "*",
+  isPaused: false,
+  openLetters: 0,
+  lag: 0,
+  waitingSince: null,
+  failingLogs: 0,
+  stoppedLogs: 0,
+  logs: [],
+  isComplete: true,
+};
+
+/** Four leaders that report these facts. Their clocks say 1,000, 2,000 and so on. */
+async function reporting(...facts: readonly Partial<HandlerStatus>[]): Promise<Harness> {
+  const api = await fourShards();
+  for (const [at, shard] of ["main", "main~4", "main~8", "main~c"].entries())
+    report(api, shard, { clock: 1_000 * (at + 1), handlers: [{ ...idle, ...facts[at] }] });
+  return api;
+}
+
+test("state, status and metrics add up the shards, by each leader's clock, and wake none", async () => {
+  const slow = {
+    name: "a",
+    position: 0,
+    lag: 5,
+    waitingSince: 300,
+    status: "active",
+    failure: null,
+  } as const;
+  const failure = { error: "503", at: 1_950, attempts: 2, retryAt: 3_000 };
+  const failing = {
+    name: "b",
+    position: 7,
+    lag: 1,
+    waitingSince: 1_900,
+    status: "failing",
+    failure,
+  } as const;
+  const api = await reporting(
+    { lag: 5, waitingSince: 300, openLetters: 1, logs: [slow] },
+    { lag: 1, waitingSince: 1_900, openLetters: 2, failingLogs: 1, logs: [failing] },
+  );
+  const { logs, ...summary } = (await api.send("GET", path)).json;
+  expect(summary).toMatchObject({ status: "failing", lag: 6, lag_age_ms: 700, complete: true });
+  expect(summary.last_error).toMatchObject({ log: "b", seq: 7, message: "503", retry_at: 3_000 });
+  expect(logs).toMatchObject([{ name: "b", lag_age_ms: 100 }, { name: "a" }]);
+  expect((await api.send("GET", "/v1/cluster")).json.handlers).toEqual([summary]);
+  expect(api.nodes.asked).toEqual([]);
+
+  const { text } = await api.send("GET", "/metrics");
+  const metrics = { lag_records: 6, lag_seconds: 0.7, dead_letters: 3, failing_logs: 1, stopped_logs: 0 };
+  for (const [name, value] of Object.entries({ ...metrics, paused: 0, complete: 1 }))
+    expect(text).toContain(`timberline_handler_${name}{cluster="main",handler="bill"} ${value}\n`);
+});
+
+test("without one leader, the state is incomplete, and no name is known to be wrong", async () => {
+  const api = await reporting();
+  expect(await api.send("GET", "/v1/handlers/other")).toMatchObject(problem(404, "handler-not-found"));
+  stop(api, "main~8", 1, 2);
+  expect((await api.send("GET", path)).json.complete).toBe(false);
+  expect(await api.send("GET", "/v1/handlers/other")).toMatchObject(problem(503, "no-leader"));
+});
+
+test.each([
+  ["paused", { isPaused: true }],
+  ["removed", { pattern: null }],
+])("a handler is %s only if it is so in all shards", async (status, facts) => {
+  expect((await (await reporting(facts, facts, facts)).send("GET", path)).json.status).toBe("active");
+  expect((await (await reporting(facts, facts, facts, facts)).send("GET", path)).json.status).toBe(status);
+});
+
+test("a cluster that is not bootstrapped shows the Worker's handlers", async ({ onTestFinished }) => {
+  declarations.push(define("bill", { logs: "*" }, { form: "record", run: () => {} }));
+  onTestFinished(() => void declarations.pop());
+  const { json } = await new Harness({ LOCAL: "on", SHARDS: "4" }).send("GET", "/v1/handlers");
+  expect(json.handlers).toMatchObject([{ name: "bill", status: "active", lag: 0, complete: true }]);
+});
