@@ -59,7 +59,7 @@ export function operate(deps: Target["deps"], store: HandlerStore, request: Hand
     case "letters":
       return result(listLetters(store, name, operation));
     case "dismiss":
-      return written(operation.ids.every((id) => store.writeLetter(name, id, null)));
+      return written(operation.ids.every((id) => dismiss(store, name, id)));
     default:
       return handler ? rerun({ deps, store, handler }, operation, change) : refused("handler-not-found");
   }
@@ -118,6 +118,21 @@ function redrive({ store, handler }: Target, ids: readonly string[]): boolean {
     if (isAsked || !store.owns(log)) return true;
     return store.write(keys.cursor(handler.name, log), { ...cursor, redrives: [...cursor.redrives, range] });
   });
+}
+
+/**
+ * Suppose that the outbox that has opened a letter still waits for another shard, and the leader changes. The
+ * next leader delivers all of that outbox, and would open the letter again. So the letter leaves it first.
+ */
+function dismiss(store: HandlerStore, handler: string, id: string): boolean {
+  const log = logOfLetter(id);
+  const cursor = store.cursor(handler, log).value;
+  const { outbox } = cursor;
+  if (outbox?.letters.some(([other, letter]) => other === id && letter !== null)) {
+    const letters = outbox.letters.filter(([other]) => other !== id);
+    if (!store.write(keys.cursor(handler, log), { ...cursor, outbox: { ...outbox, letters } })) return false;
+  }
+  return store.writeLetter(handler, id, null);
 }
 
 /** The control goes last, so that the handler is listed until nothing else is left of it. */

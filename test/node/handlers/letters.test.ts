@@ -5,7 +5,7 @@ import { createCommand } from "../../../src/core/log/state.ts";
 import { isLogName } from "../../../src/protocol/http/log-name.ts";
 import { range } from "../../core/handlers/records.ts";
 import { asking } from "../splitting.ts";
-import { Scene, Service } from "./scene.ts";
+import { nameIn, Scene, Service } from "./scene.ts";
 
 /** The log `in/a` has these records, and each of them is a dead letter. */
 async function withLetters(...values: readonly unknown[]) {
@@ -119,4 +119,19 @@ it("a dead letter is in no log that a tenant could have created, or that a handl
   const listing = scene.ask(asking({ kind: "names", prefix: "", after: null, limit: 9 }));
   expect(listing).toMatchObject({ result: { names: [HANDLERS_LOG, "dead-letters/bill", "in/a"] } });
   expect(isLogName(HANDLERS_LOG)).toBe(false);
+});
+
+it("a dismissed letter stays closed when the next leader delivers its outbox again", async () => {
+  const target = nameIn("main~8", "out");
+  const scene = new Scene();
+  scene.split();
+  await scene.deploy({ maxRetries: 0 }, new Service().failing(1), target);
+  for (const id of [1, 2, 3]) scene.down.add(`main~8/${id}`);
+  scene.append(nameIn("main", "in/"), 0, 1);
+  await scene.until(() => scene.status()?.openLetters === 1);
+  scene.operate({ kind: "dismiss", ids: scene.letters().map(letterId) });
+  scene.restart();
+  scene.down.clear();
+  await scene.untilIdle();
+  expect([scene.read(target), scene.letters()]).toEqual([[0], []]);
 });
