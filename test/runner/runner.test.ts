@@ -89,7 +89,7 @@ describe("a record that fails", () => {
   });
 });
 
-it("a runner whose six connections may all hang needs a reset, although its calls always overlap", async () => {
+it("a runner with six abandoned calls needs a reset, even while another call runs", async () => {
   const hanging = Promise.withResolvers<void>();
   const own = runner();
   const hang = (timeout: number) =>

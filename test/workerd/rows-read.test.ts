@@ -4,19 +4,24 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import type { Command } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import type { Host } from "../../src/node/host.ts";
+import type { HandlerHost, Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import { Ballast } from "../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
+import { handler } from "../core/handlers/context.ts";
+import { range } from "../core/handlers/records.ts";
 import { noHandlers } from "../node/no-handlers.ts";
-import { appendTo } from "../node/storage/fixture.ts";
+import { appendTo, everything } from "../node/storage/fixture.ts";
 import { inObject } from "./bare.ts";
 
 /** A cluster of one node with an archive, on storage that counts rows as they are billed. The test moves its clock. */
 class Metered {
   node: Node;
+  /** These two hold from the next instance of the node on. */
+  handlers = noHandlers;
+  hasArchive = true;
   readonly #disk: DurableObjectStorage;
   readonly #options: NodeOptions;
   readonly #waiting: (() => void)[] = [];
@@ -48,11 +53,13 @@ class Metered {
         updateBootstrapRecord: nothing,
         wakeAt: nothing,
         trace: null,
-        handlers: noHandlers,
+        handlers: this.handlers,
       },
       storage: new SqliteStorage(this.#disk),
       ballast: new Ballast(this.#disk.sql, false),
-      archive: { put: nothing, get: nothing, remove: nothing, list: (_, done) => done([]) },
+      archive: this.hasArchive
+        ? { put: nothing, get: nothing, remove: nothing, list: (_, done) => done([]) }
+        : null,
       now: () => this.#now,
       random: () => 0.5,
       sync: (done) => this.#waiting.push(done),
@@ -174,4 +181,74 @@ it("a list of logs does not read the names of those that were deleted", () =>
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
     const list = () => expect(cluster.ask(request)).toMatchObject({ result: { names: ["b"] } });
     expect(cluster.rowsOf(list)).toBeLessThan(100);
+  }));
+
+it("keys and changes are listed without reading the rows around them", () =>
+  inObject(({ storage }) => {
+    const cluster = new Metered(storage);
+    const others = range(0, 300).map(
+      (at): Command => ({
+        kind: "metadata",
+        name,
+        key: `${at % 3} ${at}`,
+        value: Uint8Array.of(1),
+        expectedVersion: null,
+      }),
+    );
+    const commands = [createCommand(name), ...range(0, 300).map(() => appendTo(name)), ...others];
+    cluster.ask({ kind: "commands", commands });
+    cluster.rest();
+    const reads = new SqliteStorage(storage);
+    const page = { limit: 3, upTo: everything };
+    const lists = [
+      () => reads.presentKeys({ ...page, log: toIndex(2), prefix: "1 ", after: "1 5" }),
+      () => reads.changes({ ...page, after: toIndex(200), skipsBatches: false }),
+      () => reads.changes({ ...page, after: toIndex(2), skipsBatches: true }),
+    ];
+    for (const list of lists) expect(cluster.rowsOf(() => expect(list()).toHaveLength(3))).toBeLessThan(30);
+  }));
+
+it("a new or waking leader with a handler reads about as many rows with 1,000 idle logs as with 100", () =>
+  inObject(({ storage }) => {
+    const cluster = new Metered(storage);
+    let calls = 0;
+    const invoke: HandlerHost["invoke"] = ({ batches }, _, done) => {
+      const next = Math.max(...batches.map(({ start, count }) => start + count));
+      calls += 1;
+      done({ kind: "handled", next, outputs: [], skipped: [], failure: null });
+    };
+    cluster.handlers = { ...noHandlers, declarations: [handler], secret: () => "key", invoke };
+    // The archiver looks at a page of logs with each alarm, which would blur the count.
+    cluster.hasArchive = false;
+    cluster.node = cluster.open();
+    const fill = (logs: readonly number[]) =>
+      cluster.ask({
+        kind: "commands",
+        commands: logs.map((at) => appendTo(`in/${at}`, { creates: "untyped" })),
+      });
+
+    function rowsWith(logs: readonly number[]) {
+      fill(logs);
+      cluster.rest();
+      // Only the first log stays in use, for longer than from one checkpoint to the next.
+      fill(Array(300).fill(0));
+      cluster.rest();
+      calls = 0;
+      const waking = cluster.rowsOf(() => {
+        cluster.node = cluster.open();
+        fill([0]);
+      });
+      const term = cluster.node.status()?.currentTerm ?? 0;
+      const elected = cluster.rowsOf(() => {
+        fill([0]);
+        fill([0]);
+        cluster.node = cluster.open();
+      });
+      expect([calls, cluster.node.status()?.currentTerm]).toEqual([3, term + 1]);
+      return { waking, elected };
+    }
+    const few = rowsWith(range(0, 100));
+    const many = rowsWith(range(100, 1_000));
+    expect(many.waking).toBeLessThan(2 * few.waking);
+    expect(many.elected).toBeLessThan(2 * few.elected);
   }));

@@ -96,6 +96,9 @@ describe("sqlite", () => {
       explaining.heads(["a"], everything);
       explaining.entries(toIndex(1), toIndex(5), 9_000);
       explaining.batchEntries(batchesOfA);
+      explaining.presentKeys({ log: toIndex(2), prefix: "k", after: "k", limit: 9, upTo: everything });
+      for (const skipsBatches of [false, true])
+        explaining.changes({ after: toIndex(1), upTo: everything, limit: 9, skipsBatches });
       explaining.term(toIndex(3));
       expect(plan.length).toBeGreaterThan(8);
       for (const step of plan)

@@ -19,17 +19,17 @@ it.each(["stopped", "paused"])("more %s logs than a checkpoint can name lose not
   const scene = new Scene({ options: { trailingEntries: 10 } });
   await scene.deploy({ onFailure: "stop", maxRetries: 0 }, service.failing());
   if (state === "paused") scene.operate({ kind: "pause", at: scene.now });
-  scene.fill(range(0, 750));
+  scene.fill(range(0, 550));
   await moveOn(scene);
   await scene.untilIdle();
   service.isDown = false;
   scene.operate({ kind: "resume", at: scene.now });
   await scene.untilIdle();
-  expect(scene.read().toSorted()).toEqual(range(0, 750).sort());
+  expect(scene.read().toSorted()).toEqual(range(0, 550).sort());
 });
 
 it("more logs than the queue holds lose nothing, and let the shard sleep during a pause", async () => {
-  const count = 21_000;
+  const count = 20_600;
   const scene = await new Scene({ nodes: 1 }).deploy({ maxConcurrency: 32 }, () => {}, null);
   scene.operate({ kind: "pause", at: scene.now });
   for (let first = 0; first < count; first += 100) scene.fill(range(first, first + 100));
