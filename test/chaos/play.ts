@@ -1,3 +1,4 @@
+import { HandlerOperator } from "./clients/handler-operator.ts";
 import { HttpWriter } from "./clients/http-writer.ts";
 import { Keeper } from "./clients/keeper.ts";
 import { LeaseWorker } from "./clients/lease-worker.ts";
@@ -5,7 +6,6 @@ import { readTails } from "./clients/reader.ts";
 import { SessionWriter } from "./clients/session-writer.ts";
 import type { FinalLogs } from "./history.ts";
 import { LiveReader } from "./live-readers/live-reader.ts";
-import { checkCopies } from "./oracle/copies.ts";
 import { runFaults } from "./world/faults.ts";
 import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
@@ -26,13 +26,15 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
     for (let at = 0; at < one.workers; at += 1)
       scene.add(new LeaseWorker(scene, one, `${one.name}.worker${at}`).run());
   scene.add(new Keeper(scene).run());
+  const operator = new HandlerOperator(scene);
+  scene.add(operator.run());
   await work(scene);
   scene.heal();
   await closeLogs(scene);
   const logs = await readLogs(scene);
   await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_PATIENCE_MS);
-  await checkCopies(scene, logs);
   await scene.end();
+  await operator.check(logs);
   return logs;
 }
 

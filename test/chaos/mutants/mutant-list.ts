@@ -33,4 +33,16 @@ export const mutants: readonly Mutant[] = [
     original: "if (sleepState !== null || commitIndex === 0) return;",
     fault: "return;",
   },
+  {
+    name: "a handler's replay emits again",
+    file: "src/runner/runner.ts",
+    original: "if (invocation.emits) run.outputs.addAll(emitted);",
+    fault: "run.outputs.addAll(emitted);",
+  },
+  {
+    name: "a handler's outputs have no producer",
+    file: "src/core/handlers/results.ts",
+    original: "producer: { id, epoch: output.epoch, seq: 0 },",
+    fault: "",
+  },
 ];

@@ -6,10 +6,12 @@ import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
-import { runner } from "./copier.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
+import { declareHandlers, type RunnerBindings } from "./handlers.ts";
 import { type Network, WORKER } from "./network.ts";
 import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
+
+declareHandlers();
 
 const damagePath = "/chaos/damage";
 
@@ -28,24 +30,24 @@ export class TimberlineNode extends Node {
   }
 }
 
-/** The production runner, which can be crashed as a node can. Its calls go the way of the Worker's. */
+/** The production runner, which can be crashed as a node can. */
 export class TimberlineRunner extends Runner {
   constructor(ctx: DurableObjectState, env: Env) {
-    super(ctx, { ...env, NODES: reachedFrom(WORKER, env.NODES) });
+    const bindings: RunnerBindings = { crash: () => ctx.abort("a crash was asked for") };
+    super(ctx, { ...env, ...bindings });
   }
 
   override fetch(request: Request): Promise<Response> {
-    runner.crash = () => this.ctx.abort("a crash was asked for");
-    if (new URL(request.url).pathname === paths.abort) runner.crash();
+    if (new URL(request.url).pathname === paths.abort) this.ctx.abort("a crash was asked for");
     return super.fetch(request);
   }
 }
 
-/** The object that a query names: a node of a shard of `main`, or its runner. */
+/** The object that a query names: a node of a shard of `main`, or one of its runners. */
 function objectAt(query: URLSearchParams, { NODES, RUNNERS }: Env): DurableObjectStub {
   const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
   const node = `${shard}/${query.get("place")}`;
-  return query.has("runner") ? RUNNERS.getByName(`${node}/copier`) : NODES.getByName(node);
+  return query.has("runner") ? RUNNERS.getByName(`${node}/${query.get("runner")}`) : NODES.getByName(node);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
@@ -62,7 +64,7 @@ function placed(request: Request, env: Env & { readonly DISTANT?: string }): Req
  * `place=N` for node N, and `shard`. They also reach a node that is not initialized yet, or is cut off.
  *
  * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database.
- *   With `runner`, it crashes the node's runner instead.
+ *   With `runner=HANDLER`, it crashes that runner of the node instead.
  * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.
  */
 export default {

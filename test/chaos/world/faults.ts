@@ -3,6 +3,7 @@ import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader } from "../../../src/tools/local/requests.ts";
 import type { Conditions } from "../../../src/tools/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
+import { chain } from "../worker/chain.ts";
 import { bothWays, type Network, OTHER_SHARDS, type Troubles, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
 import { backUp } from "./backup.ts";
@@ -74,7 +75,8 @@ async function cause(
     case "crash runner":
       for (let instance = 0; instance < runnersLost; instance += 1)
         for (const node of nodes)
-          await ask(scene, "POST", `/chaos/abort?runner&shard=${shard}&place=${node}`);
+          for (const handler of Object.keys(chain))
+            await ask(scene, "POST", `/chaos/abort?runner=${handler}&shard=${shard}&place=${node}`);
       return;
     case "move leadership":
       await ask(scene, "POST", `/v1/cluster/leader${shardQuery(shard)}`, { node });

@@ -17,7 +17,7 @@ import { Line } from "./line.ts";
 import type { Plan } from "./plan.ts";
 import { until } from "./until.ts";
 
-/** How long writers may take, and the handler once the faults are over, ms. */
+/** How long writers may take, and the handlers once the faults are over, ms. */
 export const PATIENCE_MS = 90_000;
 
 /** How long all writers and faults together may take, ms. On a busy machine, to start the process again takes half a minute. */
