@@ -109,6 +109,7 @@ test("a local rehearsal takes every step", async () => {
     "cache",
     "wake from sleep",
     "new leader after a reset",
+    "slow handlers",
     "public suite",
     "removal",
   ])

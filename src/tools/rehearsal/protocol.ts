@@ -14,6 +14,18 @@ export const trialPaths = { probe: "/rehearsal/probe", reset: "/rehearsal/reset"
 /** The log in which latencies are measured. */
 export const probedLog = "latency";
 
+/** The handler of the step "slow handlers", and its logs. */
+export const slowHandler = {
+  name: "slow",
+  /** Twice the six connections that Cloudflare allows. Each call is for one log below the prefix. */
+  calls: 12,
+  prefix: "slow/",
+  begun: "slow-begun",
+  /** A record in this log ends the calls. */
+  release: "slow-release",
+  outputs: "slow-outputs",
+} as const;
+
 /** A request of a client, whose latency is measured. */
 export type Operation = "append" | "first" | "linearizable" | "local";
 

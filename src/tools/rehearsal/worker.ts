@@ -16,8 +16,11 @@ import { serveOwn } from "../../worker/own-client.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
 import { type Outage, type ProbeRequest, perform, probedLog, timed, trialPaths } from "./protocol.ts";
+import { declareSlowHandler } from "./slow-handler.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
+
+declareSlowHandler();
 
 interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;

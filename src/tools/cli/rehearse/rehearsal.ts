@@ -8,6 +8,7 @@ import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
 import { pauses, splitPause } from "./pauses.ts";
+import { slowHandlers } from "./slow-handlers.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
 import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
@@ -76,6 +77,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     cache,
     "wake from sleep": wake,
     "new leader after a reset": failover,
+    "slow handlers": slowHandlers,
     pauses,
     "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),

@@ -186,7 +186,7 @@ function post({ url, token, signal }: Trial, path: string, json: unknown): Promi
   return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }
 
-async function medianMs(sample: () => Promise<number>): Promise<number> {
+export async function medianMs(sample: () => Promise<number>): Promise<number> {
   const timesMs: number[] = [];
   while (timesMs.length < samples) timesMs.push(await sample());
   return timesMs.sort((a, b) => a - b)[(samples - 1) / 2] ?? Number.NaN;
