@@ -230,9 +230,6 @@ it("a new or waking leader with a handler reads about as many rows with 1,000 id
     function rowsWith(logs: readonly number[]) {
       fill(logs);
       cluster.rest();
-      // Only the first log stays in use, for longer than from one checkpoint to the next.
-      fill(Array(300).fill(0));
-      cluster.rest();
       calls = 0;
       const waking = cluster.rowsOf(() => {
         cluster.node = cluster.open();

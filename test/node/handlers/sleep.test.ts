@@ -27,7 +27,11 @@ describe("without any request,", () => {
       const scene = await new Scene({ nodes }).deploy();
       await scene.untilIdle();
       scene.append("in/a", 0);
+      // The messages in flight are lost too, so only an alarm can start a node.
+      scene.down.add("main/1");
       scene.restart();
+      await scene.pass(10);
+      scene.down.clear();
       await scene.untilIdle();
       expect(scene.status()).toMatchObject({ lag: 0, isComplete: true });
       expect(scene.read()).toEqual([0]);
