@@ -121,7 +121,7 @@ export class Handler {
 
   /**
    * The open dead letters, by log and sequence number.
-   * @example for await (const { seq, error } of client.handler("invoicing").deadLetters()) console.log(seq, error);
+   * @example for await (const letter of client.handler("invoicing").deadLetters()) console.log(letter);
    */
   async *deadLetters(
     options: Omit<DeadLetterOptions, "seq"> = {},
@@ -145,8 +145,8 @@ export class Handler {
   }
 
   /**
-   * Calls the handler once for each letter's record, in the background. A success closes the letter. A failure
-   * leaves it open, with the new error. Throws `dead-letter-not-found` for a `seq` without a letter.
+   * Calls the handler once for each letter's record, in the background. A success closes the letter.
+   * A failure leaves it open, with the new error. Throws `dead-letter-not-found` for a `seq` without a letter.
    * @returns how many letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */

@@ -31,7 +31,7 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
             </Fact>
           </>
         )}
-        {lagAgeMs > 0 && <Fact name="Lag age">{span(lagAgeMs)}</Fact>}
+        {pattern !== null && <Fact name="Lag age">{span(lagAgeMs)}</Fact>}
         <Fact name="Dead letters">
           {deadLetters === 0 ? (
             "none"

@@ -16,6 +16,9 @@ handle("greeter", { logs: "hello" }, (record, { emit }) => {
   emit("greetings", { json: { to: record.json } });
 });`;
 
+/** A shorter wait is ordinary, ms. Its row would come and go, and move the buttons below it. */
+const behindMs = 1_000;
+
 /** The view of all handlers, or of the one that `rest` names. Asking for their state wakes no node. */
 export function Handlers({ rest: name }: { readonly rest: string }) {
   const { client } = useSession();
@@ -26,6 +29,7 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
     statusPollMs.others,
   );
   const chosen = value?.find((state) => state.name === name);
+  const behind = chosen?.logs.filter(({ lagAgeMs, lastError }) => lagAgeMs >= behindMs || lastError) ?? [];
   const onDone = (): void => {
     refetch();
     cluster.refetch();
@@ -33,15 +37,20 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
   if (chosen !== undefined)
     return (
       <>
-        <h1>
-          <a href="#/handlers">Handlers</a> / {name}
-        </h1>
+        <div class="title">
+          <h1>
+            <span>
+              <a href="#/handlers">Handlers</a> /
+            </span>{" "}
+            {name}
+          </h1>
+        </div>
         <Failure of={error} />
         <HandlerCard state={chosen} onDone={onDone} />
-        {chosen.logs.length > 0 && (
+        {behind.length > 0 && (
           <section>
-            <h2>Logs with work</h2>
-            <Table columns={logColumns} rows={chosen.logs} by="name" />
+            <h2>Logs that are behind</h2>
+            <Table columns={logColumns} rows={behind} by="name" />
           </section>
         )}
         {chosen.deadLetters > 0 && <DeadLetters key={name} of={chosen} onDone={onDone} />}

@@ -1,4 +1,4 @@
-/** Sends an operator's request to the leaders of all shards. Each has the handler's state for its own logs. */
+/** Sends an operator's request to the leaders of all shards. Each answers for its own logs. */
 import type { Replay } from "../../../core/handlers/state.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -108,7 +108,7 @@ export async function changeEachShard<T>(
   throw new Problem("outcome-unknown", detail, { cause: problem });
 }
 
-/** How many records of one log a replay would repeat. Throws `log-not-found` unless the handler has the log. */
+/** Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log. */
 export async function countInLog(
   ctx: RequestContext,
   handler: string,
