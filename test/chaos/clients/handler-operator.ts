@@ -31,6 +31,11 @@ export class HandlerOperator {
     return new Timberline({ url: this.#scene.cluster.url });
   }
 
+  /** The handlers work only on the logs of drawn plans, which have their seed in their names. */
+  get #hasWork(): boolean {
+    return this.#scene.plan.logs.some(({ name }) => targetsOf("first", name).length > 0);
+  }
+
   #targetsOf(handler: string): readonly string[] {
     return targetsOf(handler, `seed${this.#scene.plan.seed}`);
   }
@@ -41,6 +46,7 @@ export class HandlerOperator {
 
   /** Runs until the faults are over. Any request may fail, and still take effect in some shards. */
   async run(): Promise<void> {
+    if (!this.#hasWork) return;
     const scene = this.#scene;
     const random = scene.randomOf("the operator of handlers");
     const think = () => setTimeout(random.between(0, thinkMsMax));
@@ -74,12 +80,9 @@ export class HandlerOperator {
     }
   }
 
-  /**
-   * Judges each handler as the faults have left it, and again once its letters are worked off. The production
-   * Worker has no handlers.
-   */
+  /** Judges each handler as the faults have left it, and again once its letters are worked off. */
   async check(logs: FinalLogs): Promise<void> {
-    if ((await this.#client.handlers()).length === 0) return;
+    if (!this.#hasWork) return;
     let inputs = new Map(Array.from(logs, ([log, texts]) => [log, texts.length]));
     for (const name of names) {
       // A needless resume would hide a retry that the cluster has forgotten.
