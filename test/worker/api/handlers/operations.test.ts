@@ -16,12 +16,14 @@ import { problem } from "../harness.ts";
 const path = "/v1/handlers/bill";
 const shards = ["main", "main~4", "main~8", "main~c"];
 
-type Script = {
-  readonly [Kind in HandlerOperation["kind"]]?: (
-    shard: number,
-    operation: HandlerOperation & { readonly kind: Kind },
-  ) => HandlerResults[Kind] | HandlerRefusal;
-};
+type Kind = HandlerOperation["kind"];
+
+type Serve<K extends Kind = Kind> = (
+  shard: number,
+  operation: HandlerOperation & { readonly kind: K },
+) => HandlerResults[K] | HandlerRefusal;
+
+type Script = { readonly [K in Kind]?: Serve<K> };
 
 const usual: Script = {
   describe: () => ({ changedAt: 0, isDeclared: true }),
@@ -43,8 +45,8 @@ async function scripted(script: Script = {}) {
     const { operation } = request;
     const shard = shards.indexOf(address.shard);
     operations.push({ ...operation, shard });
-    const kind: HandlerOperation["kind"] = operation.kind;
-    const result = (script[kind] ?? usual[kind])?.(shard, operation as never) ?? null;
+    const serve = (script[operation.kind] ?? usual[operation.kind]) as Serve | undefined;
+    const result = serve?.(shard, operation) ?? null;
     const answer: Answer =
       typeof result === "string" ? { kind: "handler-refused", reason: result } : { kind: "handler", result };
     return { answer: answerTo(request, answer), members: null, shards: shards.length };
@@ -56,7 +58,7 @@ async function scripted(script: Script = {}) {
     fetch: (address, init) => api.request(init.method ?? "GET", address.slice(url.length), init),
     onAttempt: ({ method }) => methods.push(method),
   });
-  const sent = (kind: HandlerOperation["kind"]) => operations.filter((one) => one.kind === kind);
+  const sent = (kind: Kind) => operations.filter((one) => one.kind === kind);
   return { api, handler: client.handler("bill"), sent, methods };
 }
 
@@ -71,7 +73,7 @@ describe("a change", () => {
     expect(sent("pause")).toEqual(shards.map((_, shard) => ({ kind: "pause", at: 9_001, shard })));
   });
 
-  test.each<[object, NonNullable<Script["describe"]>]>([
+  test.each<[object, Serve<"describe">]>([
     [problem(503, "no-leader"), lose],
     [problem(503, "unavailable"), () => "handler-not-found"],
   ])("does not begin while one shard can't take it: %j", async (refusal, odd) => {
@@ -133,7 +135,7 @@ describe("dead letters", () => {
   const stored = [230, 0, 100, 7].map((length, shard) =>
     Array.from({ length }, (_, seq): Letter => ({ ...facts, log: `log${9 - shard}`, seq })),
   );
-  const letters: NonNullable<Script["letters"]> = (shard, { after, limit }) => {
+  const letters: Serve<"letters"> = (shard, { after, limit }) => {
     const page = stored[shard]?.filter((one) => letterId(one) > (after ?? "")).slice(0, limit) ?? [];
     return { letters: page, next: page.map(letterId)[limit - 1] ?? null };
   };
