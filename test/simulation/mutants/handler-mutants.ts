@@ -48,6 +48,19 @@ export const handlerMutants: readonly Mutant[] = [
     fault: "secret: secretOf(source) + turn.deps.raft.state.currentTerm,",
   },
   {
+    name: "handlers: records are handled before they are committed",
+    file: "src/node/handlers/turn-context.ts",
+    original: "storage.view(raft.state.commitIndex)",
+    fault: "storage.view(raft.state.lastIndex)",
+    also: [
+      {
+        file: "src/node/handlers/turn.ts",
+        original: "page(query, deps.raft.state.commitIndex)",
+        fault: "page(query, deps.raft.state.lastIndex)",
+      },
+    ],
+  },
+  {
     name: "handlers: a checkpoint forgets the logs that wait",
     file: "src/node/handlers/discovery.ts",
     original: "pending: items.slice(0, pendingMax).map(({ log }) => log),",
