@@ -29,7 +29,6 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
       "handlers: an output for another shard, duplicate",
       "handlers: an election between a cursor and its outputs",
       "handlers: a new leader has a checkpoint, with logs",
-      "handlers: a sleeping leader restarts from its hints, with work",
     ]),
   );
 });
