@@ -70,7 +70,6 @@ export interface HandlerContext<Bindings = unknown> {
 
 /** A handler with its function. */
 export interface Definition extends Declaration {
-  readonly form: "record" | "batch";
   readonly schema: StandardSchemaV1 | undefined;
   readonly allowLoops: boolean;
   /** Gets one record, or a list of them, as `form` says. */

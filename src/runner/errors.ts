@@ -22,7 +22,7 @@ export class RetryAfterError extends Error {
   /** The delay in ms, at most a day. Null if it was not a number: then the usual backoff applies. */
   readonly delayMs: number | null;
 
-  /** @param delay ms, or a text such as `"30s"` */
+  /** @param delay ms, or a text such as `"30s"`. The handler waits at least its `retryDelay` */
   constructor(message: string, delay: Duration, options?: ErrorOptions) {
     super(message, options);
     const ms = toMs(delay);

@@ -5,6 +5,8 @@ import type { Output } from "./state.ts";
 export interface Declaration {
   readonly name: string;
   readonly pattern: string;
+  /** Whether the function takes one record or a list. */
+  readonly form: "record" | "batch";
   /** A time, ms since the epoch; 0: the earliest records. */
   readonly from: number | "tail";
   readonly maxBatchSize: number;

@@ -32,6 +32,6 @@ export function literalPrefix(pattern: string): string {
 }
 
 /** Whether a segment of a pattern is a wildcard. */
-export function isWild(segment: string): boolean {
+function isWild(segment: string): boolean {
   return segment === "*" || segment === "**";
 }

@@ -86,7 +86,7 @@ function work(stored: Cursor, source: Source): Step {
   const cursor = positioned(stored, source);
   const { position, singlyUntil, emitsFrom } = cursor;
   const { earliest } = incarnation.state;
-  if (stored.replay !== null || needsFirstCursor(stored, cursor, source)) return { kind: "store", cursor };
+  if (stored.replay !== null || needsFirstCursor(stored, source)) return { kind: "store", cursor };
   if (position < earliest) return gap(cursor, earliest, "were trimmed");
   if (position >= tail) return { kind: "idle", cursor };
   const size = position < singlyUntil ? 1 : handler.maxBatchSize;
@@ -118,13 +118,11 @@ const isOwedWhole = ({ incarnation, control }: Source): boolean =>
   incarnation.state.createdAt >= owedSince(control);
 
 /**
- * A log that is older than its handler begins at a record that is still there. Suppose that the handler is
- * paused, and retention trims that record. Only a stored position can show the loss.
+ * A log that is older than its handler begins at a record that is still there. Suppose that a record is
+ * appended and trimmed before its turn. Only a stored position can show the loss.
  */
-function needsFirstCursor(stored: Cursor, { log, position }: Cursor, source: Source): boolean {
-  const hasRetention = Object.values(source.incarnation.state.retention).some((bound) => bound !== null);
-  return stored.log !== log && !isOwedWhole(source) && (position < source.tail || hasRetention);
-}
+const needsFirstCursor = (stored: Cursor, source: Source): boolean =>
+  stored.log !== source.incarnation.id && !isOwedWhole(source);
 
 /** The cursor for the log's present incarnation, after the replays that it has not applied yet. */
 export function positioned(stored: Cursor, source: Source): Cursor {

@@ -74,7 +74,10 @@ function afterFailure(
   context: ResultContext,
 ): Cursor {
   const failed = failedAgain(cursor.retry, error, context);
-  const backoff = delayMs === null ? failed.backoff : { until: context.now + delayMs, ms: delayMs };
+  // A missing `Retry-After` easily becomes 0, which would use up all retries at once. A batch fails only once.
+  const ms =
+    delayMs === null || cause === "batch" ? delayMs : Math.max(delayMs, context.handler.retryDelayMs);
+  const backoff = ms === null ? failed.backoff : { until: context.now + ms, ms };
   const retry = { ...failed, backoff };
   if (cause === "cluster") return { ...cursor, retry };
   if (cause === "batch") return { ...cursor, retry, singlyUntil: endOf(invocation) };

@@ -21,7 +21,7 @@ const presentPeers = ({ peers }: Leader): readonly Progress[] =>
  * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the followers to sleep.
  * Once all present followers have answered that they are asleep, the leader falls asleep too. This takes a round of its own,
  * so that earlier answers don't count. The round begins only if `isHostDone`: the node is not archiving,
- * compacting or notifying.
+ * compacting or running handlers.
  */
 export function advanceSleep(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   if (!maySleep(state, leader, now) || (leader.sleepRound === null && !isHostDone)) {

@@ -27,17 +27,17 @@ export function* deliver(turn: TurnContext, source: Source, outbox: Outbox): Cor
   for (const [id, letter] of outbox.letters)
     while (store.owns(item.log) && !store.writeLetter(handler.name, id, letter)) yield;
 
-  // A stopped outbox gets here only after a resume.
-  const decidedAt = outbox.retry?.backoff === null ? now : outbox.decidedAt;
-  const mustStop = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
-  const { outputs, error } = mustStop ? { ...outbox, error: tooOld } : yield* send(turn, outbox);
+  const isResumed = outbox.retry?.error === tooOld && retry === null;
+  const decidedAt = isResumed ? now : outbox.decidedAt;
+  // Each retry checks the age again, because this leader's clock may be wrong.
+  const isTooOld = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
+  const { outputs, error } = isTooOld ? { ...outbox, error: tooOld } : yield* send(turn, outbox);
   if (error === null) {
     item.delivered = outbox.index;
     return null;
   }
   const failed = failedAgain(retry, error, turn.resultContext(source));
-  const next = mustStop ? { ...failed, backoff: null } : failed;
-  const rest = { ...outbox, decidedAt, outputs, letters: [], retry: next };
+  const rest = { ...outbox, decidedAt, outputs, letters: [], retry: failed };
   yield* turn.update((latest) => ({ ...latest, outbox: rest }));
   return "again";
 }

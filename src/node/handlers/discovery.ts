@@ -9,6 +9,9 @@ import type { WorkQueue } from "./work-queue.ts";
 /** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
 const replayedRowsMax = 200_000;
 
+/** Evicted logs are searched for again at most once in this many election timeouts. */
+const revisitTimeouts = 10;
+
 /** The most names of logs that are remembered. If there are more, all are forgotten. */
 const namesMax = 2_000;
 
@@ -16,8 +19,8 @@ const namesMax = 2_000;
  * Finds the logs that may have work for a handler, by reading the headers of committed rows. It reads at two
  * places: new commits, and the older rows since the last checkpoint. So a new record never waits for those.
  *
- * Invariant: each log with work is in the queue, or has a row that is still to be read. Garbage collection
- * keeps that true, because it removes a row only for a later row of the same name.
+ * Invariant: each log with work is in the queue, or has a row that is still to be read, or read again.
+ * Garbage collection keeps that true, because it removes a row only for a later row of the same name.
  */
 export class Discovery {
   readonly scope: string;
@@ -33,6 +36,8 @@ export class Discovery {
   #older: number;
   #newer: number;
   #hasReadOlder = false;
+  /** The first row of the logs that were evicted from the queue, and when the first of them is due. */
+  #evicted = { index: Infinity, dueAt: Infinity };
   readonly #names = new Map<LogId, string | null>();
 
   constructor(
@@ -59,7 +64,32 @@ export class Discovery {
 
   /** Whether the queue has all logs with work. */
   get isComplete(): boolean {
-    return this.#older >= this.#start && this.#newer >= this.#deps.raft.state.commitIndex;
+    return !this.hasEvicted && this.#older >= this.#start && this.#newer >= this.#deps.raft.state.commitIndex;
+  }
+
+  get hasEvicted(): boolean {
+    return this.#evicted.index !== Infinity;
+  }
+
+  /** When a new search should find the evicted logs again, ms since the epoch. This one must end first. */
+  get revisitAt(): number {
+    return this.#older < this.#start ? Infinity : this.#evicted.dueAt;
+  }
+
+  /**
+   * Suppose that one tenant has a bad record in each of 20,000 logs. They would fill the queue, and no other
+   * log would be found. So logs that only wait make room.
+   */
+  makeRoom(): void {
+    const { host, options } = this.#deps;
+    const { queuedMax, pendingMax } = options.discovery;
+    if (this.#queue.waitingCount <= Math.max(pendingMax, queuedMax / 4)) return;
+    const { index, dueAt } = this.#queue.evict(pendingMax);
+    const earliest = host.now() + revisitTimeouts * options.electionTimeoutMs;
+    this.#evicted = {
+      index: Math.min(this.#evicted.index, index),
+      dueAt: Math.min(this.#evicted.dueAt, Math.max(dueAt, earliest)),
+    };
   }
 
   /** Whether `step` would read anything. */
@@ -124,7 +154,7 @@ export class Discovery {
     const readTo = this.#older < this.#start ? this.#older : this.#newer;
     return {
       scope: this.scope,
-      index: Math.min(readTo, (items[pendingMax]?.index ?? Infinity) - 1),
+      index: Math.min(readTo, this.#evicted.index - 1, (items[pendingMax]?.index ?? Infinity) - 1),
       rescanUntil: this.#rescanUntil,
       pending: items.slice(0, pendingMax).map(({ log }) => log),
     };

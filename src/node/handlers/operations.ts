@@ -19,6 +19,9 @@ import type { HandlerDeps, HandlerStore } from "./store.ts";
 /** The most logs or keys that one operation looks at. Meanwhile the node does nothing else. */
 const pageMax = 500;
 
+/** The most ranges of letters that wait in one cursor. They must fit into its entry, beside an outbox. */
+const redrivesMax = 256;
+
 type Operation<Kind> = HandlerOperation & { readonly kind: Kind };
 
 /** Null: the leader did not accept all entries. The request can be sent again. */
@@ -68,11 +71,11 @@ export function operate(deps: Target["deps"], store: HandlerStore, request: Hand
 /** The operations that need the handler's code. */
 function rerun(
   target: Target,
-  operation: Operation<"count" | "replay" | "redrive" | "dismiss">,
+  operation: Operation<"count" | "replay" | "redrive">,
   change: (fields: Partial<Control>) => boolean,
 ): Served {
   if (operation.kind === "count") return result(countReplay(target, operation));
-  if (operation.kind !== "replay") return written(redrive(target, operation.ids));
+  if (operation.kind === "redrive") return redrive(target, operation.ids);
   const { log, at, from, emits } = operation;
   const replay = { at, from, emits };
   if (log === null) return written(change({ replay, changedAt: at }));
@@ -109,8 +112,11 @@ function listLetters(store: HandlerStore, handler: string, { prefix, after, limi
   return { letters: own.flatMap((id) => store.letter(handler, id) ?? []), next: ids[limit - 1] ?? null };
 }
 
-function redrive({ store, handler }: Target, ids: readonly string[]): boolean {
-  return [...Map.groupBy(ids, logOfLetter)].every(([log, [first = "", ...rest]]) => {
+function redrive({ store, handler }: Target, ids: readonly string[]): Served {
+  const byLog = [...Map.groupBy(ids, logOfLetter)];
+  if (byLog.some(([log]) => store.cursor(handler.name, log).value.redrives.length >= redrivesMax))
+    return refused("too-many-redrives");
+  const isWritten = byLog.every(([log, [first = "", ...rest]]) => {
     // A prefix of an id sorts just before it.
     const range = { after: first.slice(0, -1), last: rest.at(-1) ?? first };
     const cursor = store.cursor(handler.name, log).value;
@@ -118,6 +124,7 @@ function redrive({ store, handler }: Target, ids: readonly string[]): boolean {
     if (isAsked || !store.owns(log)) return true;
     return store.write(keys.cursor(handler.name, log), { ...cursor, redrives: [...cursor.redrives, range] });
   });
+  return written(isWritten);
 }
 
 /**

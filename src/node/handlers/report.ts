@@ -10,6 +10,9 @@ import type { WorkItem } from "./work-queue.ts";
 const countedMax = 500;
 const listedMax = 20;
 
+/** The most bytes of outboxes that it reads for a handler. One closed target can hold up many large ones. */
+const bytesMax = 8_388_608;
+
 /** The most handlers that are reported although they are no longer in the code. */
 const removedMax = 100;
 
@@ -51,7 +54,9 @@ export class Reporter {
   }
 
   #statusOf(name: string, pattern: string | null, scheduler: Scheduler | undefined): HandlerStatus {
-    const logs = scheduler === undefined ? [] : this.#logsOf(scheduler);
+    const { logs, isComplete } = scheduler
+      ? this.#logsOf(scheduler)
+      : { logs: [], isComplete: pattern === null };
     logs.sort((a, b) => severity[a.status] - severity[b.status] || a.waitingSince - b.waitingSince);
     return {
       name,
@@ -63,19 +68,25 @@ export class Reporter {
       failingLogs: logs.filter(({ status }) => status === "failing").length,
       stoppedLogs: logs.filter(({ status }) => status === "stopped").length,
       logs: logs.slice(0, listedMax),
-      isComplete: scheduler ? scheduler.isComplete && scheduler.queue.size <= countedMax : pattern === null,
+      isComplete,
     };
   }
 
-  #logsOf({ handler, queue }: Scheduler): HandlerLogStatus[] {
+  #logsOf({ handler, queue, isComplete }: Scheduler) {
     const { logs: view, host, raft } = this.#deps;
     const items = queue.oldestFirst().toSorted((a, b) => Number(b.isFailing) - Number(a.isFailing));
-    return items.slice(0, countedMax).flatMap((item) => {
+    const logs: HandlerLogStatus[] = [];
+    let bytes = 0;
+    for (const [at, item] of items.entries()) {
+      if (at === countedMax || bytes > bytesMax) return { logs, isComplete: false };
       const source = this.#store.owns(item.log) ? this.#store.source(handler, item.log, view) : null;
       const { value, version } = this.#store.cursor(handler.name, item.log);
       const isCommitted = version <= raft.state.commitIndex;
-      return (source && statusOfLog(item, value, source, { view, now: host.now(), isCommitted })) ?? [];
-    });
+      const status = source && statusOfLog(item, value, source, { view, now: host.now(), isCommitted });
+      if (status !== null) logs.push(status);
+      for (const { records } of value.outbox?.outputs ?? []) bytes += records.length;
+    }
+    return { logs, isComplete };
   }
 }
 

@@ -61,13 +61,15 @@ export class Scheduler {
   /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work. */
   get dueAt(): number {
     if (this.#discovery.hasNext || this.queue.hasNext) return 0;
-    return Math.min(this.queue.dueAt, ...Array.from(this.#turns.keys(), ({ dueAt }) => dueAt));
+    const ofTurns = Array.from(this.#turns.keys(), ({ dueAt }) => dueAt);
+    return Math.min(this.queue.dueAt, this.#discovery.revisitAt, ...ofTurns);
   }
 
   /** Does a bounded part of the work. Returns whether more can be done at once. */
   run(): boolean {
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
     if (!this.#followControl()) return false;
+    if (this.#discovery.revisitAt <= this.#leadership.deps.host.now()) this.#findEvicted();
     this.#discovery.step();
     for (let begun = 0; begun < turnsMax; begun += 1) {
       const item = this.queue.take();
@@ -75,7 +77,12 @@ export class Scheduler {
       const turn = new TurnContext(this.#leadership, this.handler, item);
       this.#resume(turn, takeTurn(turn));
     }
+    this.#discovery.makeRoom();
     return this.#discovery.hasNext || this.queue.hasNext;
+  }
+
+  #findEvicted(): void {
+    this.#discovery = new Discovery(this.#parts, this.#discovery.scope, this.#discovery.checkpoint(), false);
   }
 
   #resume(turn: TurnContext, coroutine: Coroutine<TurnEnd>): void {
@@ -98,7 +105,7 @@ export class Scheduler {
     if (scope !== this.#discovery.scope) {
       this.#discovery = new Discovery(this.#parts, scope, null, false);
       this.#storedIndex = 0;
-    }
+    } else if (this.#discovery.hasEvicted) this.#findEvicted();
     return true;
   }
 

@@ -5,7 +5,12 @@
  * Invariants: only committed records reach a handler. A result takes effect in one entry, or not at all. An
  * outbox is replaced only after it is delivered.
  */
-import { type Invocation, type InvocationResult, invocationMs } from "../../core/handlers/invocation.ts";
+import {
+  type Invocation,
+  type InvocationResult,
+  invocationMs,
+  TIME_SLICE_MS,
+} from "../../core/handlers/invocation.ts";
 import { nextStep, type Source, type Step, secretOf } from "../../core/handlers/plan.ts";
 import {
   afterGap,
@@ -32,17 +37,25 @@ import type { TurnEnd } from "./work-queue.ts";
 /** The stored bytes of an invocation's records, unless a single append was larger. */
 const batchBytesMax = 262_144;
 
+/** The records of an invocation while the speed of its handler is unknown, or low. */
+const batchSizeMin = 100;
+
 /** The most dead letters from one invocation. They must fit into the cursor's entry. */
 const skipsMax = 16;
 
 /** How long a busy shard leaves a delivered outbox in its cursor, ms. The next result removes it for free. */
 const lingerMs = 500;
 
-/** The delay after records could not be read, ms. */
-const unreadableMs = 5_000;
+/** The delay after a failure that no cursor notes, ms. */
+const unavailableMs = 5_000;
+
+const later = ({ deps }: TurnContext): TurnEnd => ({
+  until: deps.host.now() + unavailableMs,
+  ms: unavailableMs,
+});
 
 export function* takeTurn(turn: TurnContext): Coroutine<TurnEnd> {
-  const { host, replica } = turn.deps;
+  const { replica } = turn.deps;
   for (;;) {
     try {
       return yield* work(turn);
@@ -54,7 +67,7 @@ export function* takeTurn(turn: TurnContext): Coroutine<TurnEnd> {
         const [isThere] = yield* turn.call(DELIVERY_MS, [fetch]);
         if (isThere) continue;
       } else if (!isFault(error, "unreadable")) throw error;
-      return { until: host.now() + unreadableMs, ms: unreadableMs };
+      return later(turn);
     }
   }
 }
@@ -112,17 +125,21 @@ function* invoke(turn: TurnContext, source: Source, step: Step & { kind: "invoke
   const { cursor, until } = step;
   const { position } = cursor;
   const room = handler.onFailure === "stop" ? 0 : LETTERS_MAX - store.openLetters(handler.name);
+  const size = handler.form === "batch" ? Infinity : Math.max(batchSizeMin, item.batchSize);
   const invocation: Invocation = {
     handler: handler.name,
     log: item.log,
-    batches: readRecords(turn, position, Math.min(until - position, item.batchSize)),
+    batches: readRecords(turn, position, Math.min(until - position, size)),
     attempts: cursor.retry?.attempts ?? 0,
     emits: position >= cursor.emitsFrom,
     skipsMax: Math.min(skipsMax, room),
     secret: secretOf(source),
   };
+  const beganAt = turn.deps.now();
   const result = yield* callRunner(turn, invocation);
-  if (result.kind === "handled") item.batchSize = Math.max(64, 4 * (result.next - position));
+  // A runner's clock moves only on I/O, so it can't end the time slice of a handler that only computes.
+  const slices = Math.max(1, turn.deps.now() - beganAt) / TIME_SLICE_MS;
+  if (result.kind === "handled") item.batchSize = Math.ceil((result.next - position) / slices);
   return yield* decide(turn, source, (context) => {
     if (result.kind === "handled") return afterInvocation(cursor, invocation, result, context);
     if (result.kind === "lost") return afterLostCall(cursor, invocation, context);
@@ -189,7 +206,9 @@ function* redrive(turn: TurnContext, source: Source, stored: Cursor): Coroutine<
     yield* turn.update((latest) => ({ ...latest, redrives: latest.redrives.slice(1) }));
     return "again";
   }
-  const result = yield* retryLetter(turn, source, letter);
+  const result = turn.deps.storageLimit.isFull ? "unavailable" : yield* retryLetter(turn, source, letter);
+  // A retry often follows a deployment at once. A runner that is not ready must not use it up.
+  if (result === "unavailable") return later(turn);
   const isStored = yield* turn.update((latest) => {
     const lostCalls = latest.lostCalls + 1;
     if (result === null && lostCalls < LOST_CALLS_MAX) return { ...withoutOutbox(latest), lostCalls };
@@ -210,7 +229,7 @@ function* retryLetter(turn: TurnContext, source: Source, letter: Letter) {
   const terms = { attempts, emits, skipsMax: 0, secret: secretOf(source) };
   const result = yield* callRunner(turn, { handler: turn.handler.name, log, batches, ...terms });
   if (result.kind === "lost") return null;
-  return result.kind === "handled" ? (result.failure ?? result) : result;
+  return result.kind === "handled" ? (result.failure ?? result) : result.kind;
 }
 
 function recordOf(

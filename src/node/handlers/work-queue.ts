@@ -11,7 +11,7 @@ export interface WorkItem {
   isFailing: boolean;
   /** The `index` of an outbox that is delivered, although the cursor still has it. */
   delivered: number | null;
-  /** The most records worth sending. A slow handler gets through few of them in its time slice. */
+  /** How many records the handler will probably get through in its time slice. 0: not known. */
   batchSize: number;
 }
 
@@ -52,7 +52,7 @@ export class WorkQueue {
   /** Notes that the row at `index` has changed a log. */
   add(log: string, index: number, lane: "fresh" | "backlog", isInDoubt = false): void {
     const known = this.#items.get(log);
-    const item = known ?? { log, index, isInDoubt, isFailing: false, delivered: null, batchSize: Infinity };
+    const item = known ?? { log, index, isInDoubt, isFailing: false, delivered: null, batchSize: 0 };
     item.index = index;
     this.#items.set(log, item);
     if (this.#active.has(item)) this.#active.set(item, true);
@@ -105,6 +105,22 @@ export class WorkQueue {
   releaseAll(): void {
     for (const item of this.#waiting.keys()) this.#enqueue(item);
     for (const item of this.#active.keys()) this.#active.set(item, true);
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
+  /** Forgets the waiting logs, except the `kept` oldest. Returns their first row and their first due time. */
+  evict(kept: number): { readonly index: number; readonly dueAt: number } {
+    const evicted = [...this.#waiting].sort(([a], [b]) => a.index - b.index).slice(kept);
+    let dueAt = Infinity;
+    for (const [item, delay] of evicted) {
+      this.#waiting.delete(item);
+      this.#items.delete(item.log);
+      dueAt = Math.min(dueAt, delay?.until ?? dueAt);
+    }
+    return { index: evicted[0]?.[0].index ?? Infinity, dueAt };
   }
 
   /** When the first delay ends, ms since the epoch. Infinite: there is none. */

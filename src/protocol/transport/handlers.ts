@@ -33,7 +33,8 @@ export type HandlerOperation =
       readonly limit: number;
     }
   /** `ids` is a page of such a list. So a late request can't close a letter that nobody has seen. */
-  | { readonly kind: "redrive" | "dismiss"; readonly ids: readonly string[] }
+  | { readonly kind: "redrive"; readonly ids: readonly string[] }
+  | { readonly kind: "dismiss"; readonly ids: readonly string[] }
   /** Removes some state of a handler that is no longer in the code. */
   | { readonly kind: "delete" }
   /** Takes the control from a backup, unless an earlier run of the same restore has done that. */
@@ -63,6 +64,8 @@ export type HandlerRefusal =
   | "handler-not-found"
   /** The leader's code declares it, so its state can't be deleted. */
   | "handler-in-use"
+  /** Too many earlier requests still wait to retry letters of the same log. */
+  | "too-many-redrives"
   /** A request with a later stamp came first. */
   | "overtaken";
 

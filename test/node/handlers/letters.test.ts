@@ -19,6 +19,16 @@ async function withLetters(...values: readonly unknown[]) {
 }
 
 describe("the retry of a dead letter", () => {
+  it("waits for a runner that is not ready", async () => {
+    const { scene } = await withLetters("a");
+    scene.runnerFault = { kind: "unavailable", error: "another version" };
+    scene.redrive();
+    await scene.pass(20_000);
+    scene.runnerFault = null;
+    await scene.untilIdle();
+    expect([scene.read(), scene.letters()]).toEqual([["a"], []]);
+  });
+
   it("calls the handler for just record 7 of 600, and closes the letter", async () => {
     const service = new Service();
     const scene = await new Scene().deploy({ maxRetries: 0 }, service.failing(7));

@@ -146,9 +146,11 @@ it("an outbox of six days is sent again only after a resume, since its target ma
   await scene.pass(10_100);
   scene.jump(6 * dayMs);
   scene.down.clear();
-  await scene.untilIdle();
+  await scene.pass(60_000);
+  scene.jump(dayMs);
+  await scene.pass(60_000);
   expect(scene.read(far)).toEqual([]);
-  expect(scene.status()?.stoppedLogs).toBe(1);
+  expect(scene.status()?.failingLogs).toBe(1);
   expect(errorOf(scene)).toContain("six days");
   scene.operate({ kind: "resume", at: scene.now });
   await scene.untilIdle();

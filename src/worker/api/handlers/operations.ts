@@ -12,7 +12,7 @@ import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 export const handlerParams = z.object({
   handler: z
     .string()
-    .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, "must be up to 64 letters, digits and ._-")
+    .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, "must be up to 64 letters, digits and ._-, beginning with a letter or digit")
     .openapi({ description: "The name in the handler's declaration.", example: "invoicing" }),
 });
 
@@ -36,6 +36,8 @@ export async function send<O extends HandlerOperation>(
   if (answer.kind === "handler") return answer.result as HandlerResults[O["kind"]];
   if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
   if (answer.reason === "handler-in-use") throw handlerInUse(handler);
+  if (answer.reason === "too-many-redrives")
+    throw new Problem("too-many-requests", `Too many retries wait in one log. Is ${handler} paused?`);
   throw new Problem("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 
