@@ -48,7 +48,9 @@ export function describe(thrown: unknown): string {
     const frames = lines.filter((line) => /^\s+at /.test(line));
     const stack = frames.slice(0, 5).join("\n").slice(0, stackLengthMax);
     const summary = summaryOf(thrown, causesMax).slice(0, summaryLengthMax).replace(/\s+/g, " ");
-    return `${summary}\n${stack}`.trimEnd().toWellFormed();
+    const text = `${summary || "The handler threw an empty string."}\n${stack}`.trimEnd();
+    // A message may quote a stranger's record, and ends up in an operator's terminal.
+    return text.replace(/[^\P{Cc}\n]/gu, "\uFFFD").toWellFormed();
   } catch {
     return "The handler threw a value that can't be printed.";
   }

@@ -104,6 +104,7 @@ function toRecord(input: Partial<ClientRecord>): LogRecord {
 
 /** A value with a BigInt or a cycle fails in each attempt, so it must not hold up its log for all retries. */
 function jsonOf(input: Partial<ClientRecord>): string | undefined {
+  if (input.json instanceof Promise) throw invalid("json is a promise. Await it first");
   try {
     return jsonTextOf(input);
   } catch (error) {

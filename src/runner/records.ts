@@ -48,7 +48,10 @@ function idOf(secret: string, record: string): string {
 export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
   const result = await schema["~standard"].validate(record.json);
   if (result.issues !== undefined) {
-    const issues = result.issues.map(describeIssue).join("; ");
+    const issues = result.issues
+      .map(describeIssue)
+      .join("; ")
+      .replace(/\p{Cc}/gu, "\uFFFD");
     const hint = record.json === undefined ? " It was not appended as JSON." : "";
     const error = new NonRetryableError(`The record does not fit the schema: ${issues}.${hint}`);
     // No code of the user is on this stack.

@@ -141,13 +141,21 @@ export class Runner {
 
   /** Makes one call. What it emits counts only if it succeeds in time. */
   async #call(run: Run, body: (context: HandlerContext) => Promise<unknown>): Promise<Thrown> {
-    const { handler, invocation, controller } = run;
+    const { handler, invocation, controller, next: seq } = run;
     const emitted = new Outputs();
     const outages = this.#host.outages();
     let isOver = false;
     const context: HandlerContext = {
-      emit(log, record) {
-        if (isOver) throw invalid("the handler has returned already. Await the work that emits");
+      emit: (log, record) => {
+        if (isOver) {
+          const error = invalid("the handler has returned already. Await the work that emits");
+          // Nobody awaits that work, so nobody would see the error.
+          this.#host.logError(
+            `The handler ${handler.name} lost an output at ${seq} of ${invocation.log}:`,
+            error,
+          );
+          throw error;
+        }
         if (typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
         emitted.add(log, record);

@@ -109,3 +109,11 @@ describe("emit", () => {
     expect(outputs.map(({ count }) => count)).toEqual([1, 1]);
   });
 });
+
+it("a promise is no value to emit, and an error has no control characters", async () => {
+  expect(JSON.stringify(await emitting((emit) => emit("out", { json: Promise.resolve(1) })))).toContain(
+    "Await it",
+  );
+  const { failure } = await emitting(() => Promise.reject("a\u001b[2J"));
+  expect(failure?.error).toBe("a\uFFFD[2J");
+});

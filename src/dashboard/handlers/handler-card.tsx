@@ -59,7 +59,7 @@ function LastError({ of: { log, seq, at, retryAt, message } }: { readonly of: Ha
   return (
     <div>
       <p class="state">
-        Record {seq.toLocaleString("en")} of <LogLink to={log} /> failed <Time at={at} />.{" "}
+        <LogLink to={log} /> waits at record {seq.toLocaleString("en")}, after a failure <Time at={at} />.{" "}
         {retryAt !== null && retryAt > Date.now() && (
           <>
             The next attempt is <Time at={retryAt} />.

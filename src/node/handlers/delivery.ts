@@ -49,7 +49,7 @@ function* send(turn: TurnContext, outbox: Outbox) {
   const errors = new Map<string, string>();
   const note = (output: Outbox["outputs"][number], error: string | null): void => {
     if (error === null) left.delete(output);
-    else errors.set(output.log, `The log ${output.log} does not take the emitted records: ${error}`);
+    else errors.set(output.log, `Outputs of earlier records wait until ${output.log} takes them: ${error}`);
   };
   const remote: Outbox["outputs"][number][] = [];
   for (const output of outbox.outputs) {

@@ -219,13 +219,14 @@ function* redrive(turn: TurnContext, source: Source, stored: Cursor): Coroutine<
   return isStored ? yield* flush(turn, source) : "again";
 }
 
+const gone = "The record is no longer in its log, and was too large to copy. ";
+
 /** Null: the call was lost. */
 function* retryLetter(turn: TurnContext, source: Source, letter: Letter) {
   const { log, attempts, emits, timestamp } = letter;
   if (timestamp === null) return { error: letter.error };
   const batches = recordOf(turn, source, { ...letter, timestamp });
-  if (batches.length === 0)
-    return { error: "The record is no longer in its log, and was too large to copy." };
+  if (batches.length === 0) return { error: gone + letter.error.replace(gone, "") };
   const terms = { attempts, emits, skipsMax: 0, secret: secretOf(source) };
   const result = yield* callRunner(turn, { handler: turn.handler.name, log, batches, ...terms });
   if (result.kind === "lost") return null;

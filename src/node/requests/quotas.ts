@@ -1,6 +1,7 @@
+import { type Cursor, decodeValue, keys } from "../../core/handlers/state.ts";
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
-import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
+import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import {
   ITEM_BYTES,
   metadataGrowth,
@@ -245,7 +246,8 @@ export function usageOf(
   const usages = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
-  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES];
+  const names = usages.map(({ incarnation }) => incarnation.name);
+  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES + refusedOutputBytes(names, storage, upTo)];
   for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
@@ -261,6 +263,24 @@ export function usageOf(
     aliases.length + needed.size * forkRows,
   );
   return { kind: "usage", logs, bytes, rows, next };
+}
+
+/**
+ * The bytes that handlers have emitted for these logs, and that their targets refuse. A tenant could otherwise
+ * delete a target, append, and delete the source, again and again. Those outputs would count for nobody.
+ */
+function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: Index): number {
+  const view = storage.view(upTo);
+  const log = view.incarnation(HANDLERS_LOG)?.id;
+  if (log === undefined) return 0;
+  const prefix = keys.control("");
+  let bytes = 0;
+  for (const control of storage.presentKeys({ log, prefix, after: null, limit: namesMax, upTo }))
+    for (const name of names) {
+      const cursor = view.metadata(log, keys.cursor(control.slice(prefix.length), name));
+      if (cursor !== null && decodeValue<Cursor>(cursor.value).outbox?.retry) bytes += cursor.value.length;
+    }
+  return bytes;
 }
 
 /** The names in a range that have or had an alias. */

@@ -32,7 +32,11 @@ const smallQueue = { discovery: { ...deployed.discovery, rowsMax: 10, queuedMax:
 
 it("more logs than the queue holds lose nothing, and let the shard sleep during a pause", async () => {
   const count = 300;
-  const scene = await new Scene({ nodes: 1, options: smallQueue }).deploy({ maxConcurrency: 32 }, () => {}, null);
+  const scene = await new Scene({ nodes: 1, options: smallQueue }).deploy(
+    { maxConcurrency: 32 },
+    () => {},
+    null,
+  );
   scene.operate({ kind: "pause", at: scene.now });
   for (let first = 0; first < count; first += 100) scene.fill(range(first, first + 100));
   await scene.untilIdle();

@@ -11,7 +11,7 @@ import type { Command } from "../../../src/core/log/types.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/runner/outputs.ts";
 import { range } from "../../core/handlers/records.ts";
-import { doing, newNodes } from "../splitting.ts";
+import { asking, doing, newNodes } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { minuteMs, nameIn, Scene, Service } from "./scene.ts";
 
@@ -199,4 +199,15 @@ it("the largest legal result fits into an entry", async () => {
   expect(Math.max(...sizes)).toBeGreaterThan(1_650_000);
   expect(scene.letters()).toHaveLength(16);
   expect(scene.read(logOf("most", EMIT_LOGS_MAX - 1))).toEqual(Array(10).fill(largest));
+});
+
+it("refused outputs count for the tenant of their source, even if that is deleted", async () => {
+  const scene = await new Scene().deploy();
+  scene.append("out", 0);
+  scene.do({ kind: "delete", name: "out" });
+  scene.append("in/a", "x".repeat(900_000));
+  await scene.pass(500);
+  scene.do({ kind: "delete", name: "in/a" });
+  const usage = scene.ask(asking({ kind: "usage", prefix: "in/", after: null }));
+  expect(usage).toMatchObject({ result: { logs: 0, bytes: expect.closeTo(900_000, -4) } });
 });

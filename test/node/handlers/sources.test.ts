@@ -133,3 +133,16 @@ describe.each<[string, Partial<Settings>, string]>([
     expect([scene.read("in/a"), scene.read(), scene.letters()]).toEqual([[], [0], []]);
   });
 });
+
+it("a log that is older than its handler gets a letter for a record that is trimmed before its turn", async () => {
+  const scene = new Scene();
+  await scene.untilAsleep();
+  scene.append("in/old", "before");
+  await scene.pass(120_000);
+  await scene.deploy({ from: "tail" });
+  await scene.untilIdle();
+  const trim = { kind: "trim", name: "in/old", before: 2 } as const;
+  scene.ask({ kind: "commands", commands: [appending("in/old", ["owed"]), trim] });
+  await scene.untilIdle();
+  expect(scene.letters()).toMatchObject([{ log: "in/old", seq: 1, count: 1 }]);
+});

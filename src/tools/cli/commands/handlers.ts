@@ -203,7 +203,7 @@ function stateText(state: HandlerState): string {
 
 function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
   const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${distance(retryAt)}`;
-  return `Record ${seq} of ${log} failed at ${time(at)}. ${next}.\n${visibleLines(message)}`;
+  return `${log} waits at record ${seq}, after a failure at ${time(at)}. ${next}.\n${visibleLines(message)}`;
 }
 
 function lettersText(letters: readonly DeadLetter[]): string {

@@ -12,7 +12,10 @@ import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 export const handlerParams = z.object({
   handler: z
     .string()
-    .regex(/^[A-Za-z0-9][\w.-]{0,63}$/, "must be up to 64 letters, digits and ._-, beginning with a letter or digit")
+    .regex(
+      /^[A-Za-z0-9][\w.-]{0,63}$/,
+      "must be up to 64 letters, digits and ._-, beginning with a letter or digit",
+    )
     .openapi({ description: "The name in the handler's declaration.", example: "invoicing" }),
 });
 
