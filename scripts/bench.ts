@@ -3,9 +3,8 @@ import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
-import { kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
+import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printShards } from "./bench/commands/shards.ts";
-import { measureHandlers, printHandlers } from "./bench/handlers.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -22,9 +21,8 @@ changes each of the two, but hardly their ratio.
   --disk              Storage on disk instead of ${TMPFS}
   --json FILE         Also writes the results into a file
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
-  --regions           Measures latencies and pauses between distant regions instead: see below
+  --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
-  --handlers          Measures instead how soon a handler starts, and how fast it works off 100,000 records
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
   --help              Show this
@@ -41,6 +39,7 @@ With --regions:
 
 Clusters: ${setupNames.join(", ")}
 Rows: ${rowNames.join(", ")}
+Rows of handlers: ${handlerRowNames.join(", ")}
 Kinds: ${kindNames.join(", ")}`;
 
 // An interrupted run stops its servers, and removes their storage.
@@ -61,7 +60,6 @@ await runProgram(USAGE, async () => {
       from: { type: "string" },
       trace: { type: "boolean", default: false },
       shards: { type: "string" },
-      handlers: { type: "boolean", default: false },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -76,7 +74,6 @@ await runProgram(USAGE, async () => {
   const choice = choiceOf(values.only);
   warnIfBusy();
   const options = { directory: storageDirectory(values.disk), rounds, seconds };
-  if (values.handlers) return printHandlers(await measureHandlers(options.directory, rounds));
   if (values.check) return printCheck(options, choice.workloads);
   await printComparison({ ...options, ...choice }, values.json);
 });

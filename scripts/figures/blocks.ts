@@ -1,9 +1,11 @@
 import { SETTLED_RECORDS } from "../bench/memory.ts";
+import type { Row } from "../bench/regions/row.ts";
 import type { Result } from "../bench/results.ts";
 import { yardstickOf } from "../bench/workloads.ts";
 import { table } from "../reference/table.ts";
 import { CHART_TITLE } from "./chart.ts";
 import { measuredText, type WithConditions } from "./conditions.ts";
+import { invoiceTimes, longestInvoiceWait } from "./handlers.ts";
 import type { Figures } from "./parts.ts";
 import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
 import { type Comparison, goals, rateTitles, resultIn } from "./workloads.ts";
@@ -22,13 +24,14 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   throughput,
   processor,
   handlers,
+  "handler-cost": handlerCost,
   memory,
 };
 
 const DISTANT = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = measuredText(`not at Cloudflare, ${DISTANT}`, figures.three);
+  const conditions = measuredText(`not at Cloudflare, ${DISTANT}`, figures.three, figures.handlers);
   return [
     picture("./docs/images"),
     headlines(figures).join("\n"),
@@ -41,16 +44,17 @@ const picture = (folder: string): string => `<picture>
   <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
 </picture>`;
 
-function headlines({ three }: Figures): readonly string[] {
+function headlines({ three, handlers: shop }: Figures): readonly string[] {
   const { append = [] } = three.rows;
-  const range = (key: "measured" | "limit"): string => {
-    const times = append.flatMap((row) => row[key] ?? []);
+  const range = (rows: readonly Row[], key: "measured" | "limit" = "measured"): string => {
+    const times = rows.flatMap((row) => row[key] ?? []);
     return `${Math.min(...times).toFixed(0)} to ${msText(Math.max(...times))}`;
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
-    `With nodes in North America and Europe, an append took **${range("measured")}** at best, of which the network alone needs ${range("limit")}.`,
-    `When a region was lost, the longest wait was **${wait("new")}** for a new request, and ${wait("open")} on an open connection.`,
+    `With nodes in North America and Europe, an append took **${range(append)}** at best, of which the network alone needs ${range(append, "limit")}.`,
+    `Near the leader, an order had its invoice after **${range(shop.invoice)}**. The handler worked off a backlog at **${perSecond(shop.backlog[0])}**, in order.`,
+    `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
   ];
 }
 
@@ -110,19 +114,33 @@ function processor({ processor: part }: Figures): readonly string[] {
   return [table(["workload", "yardstick", "goal", "measured"], rows), comparedText(part)];
 }
 
-function handlers({ handlers: part }: Figures): readonly string[] {
-  const rows = part.backlog.map(({ batchSize, handler, reader }) => [
-    ...[batchSize, handler, reader].map(rounded),
-    `${((100 * handler) / reader).toFixed(0)} %`,
-  ]);
-  return [
-    `A handler started ${msText(part.startMs.median)} after its record's append at the median. It worked off 100,000 small records in 100 logs at these rates:`,
-    table(
-      ["records in a batch or page", "handler, records a second", "a client that only reads", "ratio"],
-      rows,
-    ),
-    measuredText("without distances and with storage in memory", part),
+function handlers({ handlers: part, idle }: Figures): readonly string[] {
+  const rows = [
+    ...invoiceTimes(part).map(({ region, measured, limit }) => [
+      `from an order to its invoice, with the leader and the client in ${region}`,
+      `${msText(measured)}, of which the network needs ${msText(limit)}`,
+    ]),
+    ...outages.map((name) => [
+      `the longest wait for an invoice when ${faultTitles[name]}`,
+      waitText(longestInvoiceWait(part, [name])),
+    ]),
+    ["a backlog in one log, in order", perSecond(part.backlog[0])],
+    ["the same with the invoices in another shard", perSecond(part.backlog[1])],
+    [
+      "a change of leader and the next invoice, with 100 idle logs; with 100,000",
+      `${msText(idle.fewMs)}; ${msText(idle.measured)}`,
+    ],
   ];
+  return [table(["three nodes, default options", "measured"], rows), measuredText(DISTANT, part, idle)];
+}
+
+function handlerCost({ handlers: part }: Figures): readonly string[] {
+  const rows = part.bill.map(({ how, measured, rowsWritten }) => [
+    how,
+    measured?.toFixed(1) ?? "–",
+    rowsWritten.toFixed(0),
+  ]);
+  return [table(["an order with its invoice", "requests and alarms", "rows written"], rows)];
 }
 
 function memory({ memory: part }: Figures): readonly string[] {
@@ -142,6 +160,9 @@ function comparedText(part: WithConditions<Comparison>): string {
 
 /** Runs differ too much for a third digit. */
 const rounded = (value: number): string => value.toLocaleString("en", { maximumSignificantDigits: 2 });
+
+const perSecond = (row: Row | undefined): string =>
+  row?.measured ? `${rounded(row.measured)} orders a second` : "–";
 
 const rate = (result: Result | undefined): string =>
   result ? rounded(result.medians.recordsPerSecond) : "–";

@@ -1,3 +1,6 @@
+import { clientRegions } from "../bench/regions/cluster.ts";
+import { type Handlers, invoiceTimes, longestInvoiceWait } from "./handlers.ts";
+import type { Figures } from "./parts.ts";
 import { faultTitles, longestWait, msText, outages, places, type Regions, waitText } from "./regions.ts";
 
 export const themes = {
@@ -8,7 +11,7 @@ export const themes = {
 type Theme = (typeof themes)[keyof typeof themes];
 
 export const CHART_TITLE =
-  "The time of an append against the network alone, and the longest wait when a region is lost";
+  "The time of an append, the time from an order to its invoice, and the longest wait when a region is lost";
 
 /** Each row has one bar for each name in the legend. */
 interface Panel {
@@ -28,9 +31,9 @@ const rowHeight = 42;
 const headHeight = 56;
 
 /** The chart of a cluster of three nodes, as SVG. */
-export function chart(three: Regions, theme: Theme): string {
+export function chart({ three, handlers }: Figures, theme: Theme): string {
   let top = 0;
-  const drawn = [latencyPanel(three), pausePanel(three)].map((panel) => {
+  const drawn = [latencyPanel(three), invoicePanel(handlers), pausePanel(three, handlers)].map((panel) => {
     const group = `<g transform="translate(0 ${top})">\n${draw(panel, theme)}\n</g>`;
     top += headHeight + panel.rows.length * rowHeight + 10;
     return group;
@@ -40,13 +43,13 @@ export function chart(three: Regions, theme: Theme): string {
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${top + 12}" ${font}>`,
     `<title>${CHART_TITLE}</title>`,
     ...drawn,
-    `<text y="${top + 6}" font-size="12" fill="${theme.quiet}">Three nodes on one machine, with simulated distances. The leader is in ${places[0]}.</text>`,
+    `<text y="${top + 6}" font-size="12" fill="${theme.quiet}">Three nodes on one machine, with simulated distances.</text>`,
     "</svg>\n",
   ].join("\n");
 }
 
 const latencyPanel = ({ rows: { append = [] } }: Regions): Panel => ({
-  title: "The time of an append",
+  title: `The time of an append, with the leader in ${places[0]}`,
   legend: ["Timberline", "the limit: the network alone"],
   rows: append.map(({ measured, limit }, at) => ({
     label: `from ${places[at]}`,
@@ -54,14 +57,24 @@ const latencyPanel = ({ rows: { append = [] } }: Regions): Panel => ({
   })),
 });
 
-const pausePanel = (three: Regions): Panel => ({
+const invoicePanel = (handlers: Handlers): Panel => ({
+  title: "From an order to its invoice, with the leader near the client",
+  legend: ["Timberline", "the limit: the network alone"],
+  rows: invoiceTimes(handlers).map(({ region, measured, limit }) => ({
+    label: `in ${places[clientRegions.indexOf(region)]}`,
+    bars: [measured, limit].map((ms) => ({ ms: ms ?? 0, text: msText(ms) })),
+  })),
+});
+
+const pausePanel = (three: Regions, handlers: Handlers): Panel => ({
   title: "The longest wait when a region is lost",
-  legend: ["a new request", "an open connection"],
+  legend: ["for an invoice", "for a new request of any kind"],
   rows: outages.map((name) => ({
     label: faultTitles[name] ?? name,
-    bars: (["new", "open"] as const)
-      .map((who) => longestWait(three, [name], who))
-      .map((row) => ({ ms: row?.measured ?? 0, text: waitText(row) })),
+    bars: [longestInvoiceWait(handlers, [name]), longestWait(three, [name], "new")].map((row) => ({
+      ms: row?.measured ?? 0,
+      text: waitText(row),
+    })),
   })),
 });
 

@@ -5,7 +5,12 @@ import type { Figures } from "./parts.ts";
 
 export const root = new URL("../../", import.meta.url);
 
-const pages = ["README.md", "docs/explanation/performance.md", "docs/development/benchmarks.md"];
+const pages = [
+  "README.md",
+  "docs/explanation/cost.md",
+  "docs/explanation/performance.md",
+  "docs/development/benchmarks.md",
+];
 
 const marked = /^(<!-- figures(?:: (\S+))? -->)$.*?^(<!-- \/figures -->)$/gms;
 
@@ -14,7 +19,7 @@ export function filesOf(figures: Figures): readonly (readonly [string, string])[
   return [
     ...pages.map((path) => [path, filled(path, figures)] as const),
     ...Object.entries(themes).map(
-      ([name, theme]) => [`docs/images/figures-${name}.svg`, chart(figures.three, theme)] as const,
+      ([name, theme]) => [`docs/images/figures-${name}.svg`, chart(figures, theme)] as const,
     ),
   ];
 }

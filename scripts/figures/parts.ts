@@ -1,11 +1,12 @@
 import { type Choice, withYardsticks } from "../bench/choice.ts";
 import { compare } from "../bench/compare.ts";
-import { measureHandlers } from "../bench/handlers.ts";
+import { measureIdleLogs } from "../bench/handlers/idle-logs.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
 import { setups } from "../bench/regions/cluster.ts";
 import { resultsOf } from "../bench/results.ts";
 import type { WithConditions } from "./conditions.ts";
+import { measureHandlers } from "./handlers.ts";
 import { measureRegions } from "./regions.ts";
 import { type Comparison, goals, rateTitles } from "./workloads.ts";
 
@@ -17,7 +18,8 @@ export const parts = {
   throughput: (rounds: number) =>
     compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
   processor: (rounds: number) => compared(withYardsticks([...goals.keys()]), "in memory", rounds),
-  handlers: (rounds: number) => measureHandlers(storageDirectory(false), rounds),
+  handlers: measureHandlers,
+  idle: async () => (await measureIdleLogs(false))[0],
   memory: async () => ({ samples: await measureMemory() }),
 };
 

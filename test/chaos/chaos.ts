@@ -16,10 +16,11 @@ const SEEDS = "1-50";
 
 const USAGE = `Usage: npm run chaos -- [options]
 
-Runs seeds, one after the other, on a local cluster of the real Worker: writers, live readers and consumers, whose
-connections break at random moments, while nodes, runners and the whole process crash. In the end an oracle judges
-what they saw: each record once, in order, nothing skipped. A chain of two handlers emits random outputs meanwhile, and
-is paused and replayed: each input must have one set of outputs, or one open letter.
+Runs seeds, one after the other, on a local cluster of the real Worker: writers, live readers and consumers,
+whose connections break at random moments, while nodes, runners and the whole process crash. In the end an
+oracle judges what they saw: each record once, in order, nothing skipped. A chain of two handlers emits
+random outputs meanwhile, and is paused and replayed: each input must have one set of outputs, or one open
+letter.
 
 Exits with 1 if something was wrong, says how to run that seed again, and keeps its trace.
 

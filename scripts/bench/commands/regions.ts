@@ -1,4 +1,5 @@
 import { UsageError } from "../../options.ts";
+import { handlerGoals } from "../handlers/goals.ts";
 import { warnIfBusy } from "../machine.ts";
 import { measureCalm } from "../regions/calm.ts";
 import { clientRegions, type DistantCluster, setups, withDistantCluster } from "../regions/cluster.ts";
@@ -9,7 +10,8 @@ import { type Probe, pauseRows, probeFault, STEADY, unknownOutcomes } from "../r
 import { cellsOf, type Row } from "../regions/row.ts";
 import { printTable } from "../table.ts";
 
-export const setupNames = Object.keys(setups);
+export const setupNames = [...Object.keys(setups), "handlers"];
+export const handlerRowNames = Object.keys(handlerGoals);
 export const rowNames = [...Object.keys({ ...latencies, ...faults }), "calm"];
 export const kindNames = [STEADY, ...Object.keys({ ...newKinds, ...openKinds })];
 
@@ -31,13 +33,15 @@ function namesIn(option: string, text: string, known: readonly string[]): readon
 }
 
 function choiceOf({ only, kinds, from = "", seconds }: Options) {
-  const names = namesIn("only", only, [...setupNames, ...rowNames]);
+  const names = namesIn("only", only, [...setupNames, ...rowNames, ...handlerRowNames]);
   const rows = rowNames.filter((name) => names.includes(name));
   const named = setupNames.filter((name) => names.includes(name));
-  const usual = rows.length > 0 ? ["three"] : setupNames;
+  const usual = rows.length > 0 ? ["three"] : names.length > 0 ? [] : setupNames;
+  const chosen = named.length > 0 ? named : usual;
   return {
     rows,
-    setups: named.length > 0 ? named : usual,
+    setups: chosen,
+    handlerRows: handlerRowNames.filter((name) => chosen.includes("handlers") || names.includes(name)),
     kinds: namesIn("kinds", kinds, kindNames),
     from: namesIn("from", from, clientRegions)[0],
     faultMs: seconds && seconds * 1_000,
@@ -64,6 +68,18 @@ export async function printRegions(options: Options): Promise<void> {
         printTable(rows.map(cellsOf));
       }
     });
+  }
+  if (choice.handlerRows.length > 0) await printHandlers(choice.handlerRows, options.trace);
+}
+
+async function printHandlers(names: readonly string[], trace: boolean): Promise<void> {
+  console.log("\nThe README's application, with its handler, on three nodes.\n");
+  const rows: Row[] = [];
+  try {
+    for (const [name, measureGoal] of Object.entries(handlerGoals))
+      if (names.includes(name)) rows.push(...(await measureGoal(trace)));
+  } finally {
+    printTable(rows.map(cellsOf));
   }
 }
 

@@ -2,7 +2,7 @@ import type { ShardSummary } from "../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import { shardsIn } from "../../../src/client/wording/health.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
-import { withCluster } from "../../../src/tools/local/cluster.ts";
+import { type ClusterOptions, withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
@@ -18,7 +18,13 @@ export const setups = {
   sixteen: { title: "Sixteen shards of three nodes", regions: clientRegions, shards: 16 },
 };
 
-export type Setup = typeof setups.three;
+export interface Setup {
+  readonly title: string;
+  readonly regions: readonly string[];
+  readonly shards: number;
+  /** By default: the plain Worker on new storage, without the strict runtime. */
+  readonly worker?: Partial<Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars">>;
+}
 
 /** A cluster whose nodes are as far apart as their regions. */
 export interface DistantCluster extends Setup {
@@ -36,11 +42,17 @@ export function withDistantCluster(
   logs: boolean,
   use: (cluster: DistantCluster) => Promise<void>,
 ): Promise<void> {
-  const { regions, shards } = setup;
-  const vars = { DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards), FOLLOW_WRITERS: "off" };
+  const { regions, shards, worker } = setup;
+  const vars = {
+    DISTANT: "on",
+    REGIONS: regions.join(),
+    SHARDS: String(shards),
+    FOLLOW_WRITERS: "off",
+    ...worker?.vars,
+  };
   const output = logs ? { vars: { ...vars, TRACE: "on" } } : { vars, onLog: () => undefined };
   return withDirectory(storageDirectory(false), (data) =>
-    withCluster({ data, nodes: regions.length, port: 0, strict: false, ...output }, ({ url }) => {
+    withCluster({ data, nodes: regions.length, port: 0, strict: false, ...worker, ...output }, ({ url }) => {
       const admin = new Timberline({ url }).cluster();
       const status = async () => shardsIn(await admin.status());
       const resetLeaders = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** A line of the table. Times are in ms. */
+/** A line of the table. Its unit is ms, unless `what` names another. */
 export interface Row {
   readonly what: string;
   /** Null: it can't be measured. */
@@ -20,7 +20,7 @@ export function cellsOf({ what, measured, limit, holds, isCutOff, note = "" }: R
   const sign = isCutOff ? "> " : "";
   return {
     "": what,
-    measured: measured === null ? "–" : sign + measured.toFixed(0),
+    measured: measured === null ? "–" : sign + measured.toFixed(measured < 20 && measured % 1 !== 0 ? 1 : 0),
     limit: limit.toFixed(0),
     ratio: measured === null || limit === 0 ? "–" : sign + (measured / limit).toFixed(2),
     holds: holds ? "yes" : "NO",

@@ -5,7 +5,7 @@ import { slowHandler } from "./protocol.ts";
 
 const pollMs = 2_000;
 
-/** Declares a handler whose calls say that they have begun, and stay open until the rehearsal releases them. */
+/** Declares a handler whose calls say that they have begun, and stay open until they are released. */
 export function declareSlowHandler(): void {
   const { name, calls, prefix, begun, release, outputs } = slowHandler;
   handle(name, { logs: `${prefix}*`, maxConcurrency: calls }, async ({ id }, { log, emit, signal }) => {

@@ -15,7 +15,7 @@ const thinkMsMax = 1_500;
 const replaysMax = 2;
 const findingsMax = 5;
 
-/** Pauses and replays the handlers of `worker/handlers.ts`, retries their letters, and judges their results. */
+/** Pauses and replays the handlers of `worker/handlers.ts`, retries their letters, and judges them. */
 export class HandlerOperator {
   readonly #scene: Scene;
   readonly #replayed = new Set<string>();

@@ -3,7 +3,7 @@
 /** The patterns of the handlers, by their names. The second one handles what the first one emits. */
 export const chain = { first: "*/*", second: "first/*/*" };
 
-/** The logs that a handler emits to, for the input `log` of some seed. Their names spread them over shards. */
+/** The logs that a handler emits to, for the `log` of some seed. Their names spread them over shards. */
 export function targetsOf(handler: string, log: string): readonly string[] {
   const [seed] = /seed\d+/.exec(log) ?? [];
   return seed === undefined ? [] : ["a", "b", "c"].map((name) => `${handler}/${seed}/${name}`);

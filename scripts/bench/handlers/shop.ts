@@ -1,0 +1,77 @@
+import { fileURLToPath } from "node:url";
+import { within } from "../../../src/client/pause.ts";
+import { Client } from "../regions/client.ts";
+import { type DistantCluster, LEADER, type Setup, setups, withDistantCluster } from "../regions/cluster.ts";
+import type { Row } from "../regions/row.ts";
+
+export const entryPoint = fileURLToPath(new URL("../worker/shop.ts", import.meta.url));
+
+/** How long an invoice may take before the measurement fails, ms. */
+const PATIENCE_MS = 60_000;
+
+export const ORDER = { price: 30 };
+
+interface Invoice {
+  readonly order: number;
+  readonly total: number;
+}
+
+/** Measures on a new cluster of the README's Worker: three distant nodes, under the strict runtime. */
+export async function withShop<T>(
+  { shards = 1, worker }: Partial<Pick<Setup, "shards" | "worker">>,
+  trace: boolean,
+  measure: (cluster: DistantCluster) => Promise<T>,
+): Promise<T> {
+  const setup = { ...setups.three, shards, worker: { entryPoint, strict: {}, ...worker } };
+  const result = Promise.withResolvers<T>();
+  await withDistantCluster(setup, trace, async (cluster) => {
+    await cluster.resetLeaders();
+    await new Client(cluster.url, LEADER).create("invoices");
+    result.resolve(await measure(cluster));
+  });
+  return result.promise;
+}
+
+/** Sends an order to the application's own route. Returns its sequence number. */
+export async function sendOrder(client: Client): Promise<number> {
+  return JSON.parse(await client.ask("/orders", { method: "POST", body: JSON.stringify(ORDER) })).start;
+}
+
+/**
+ * Follows the invoices from a region while `use` runs. `invoiced` resolves once the reader has the invoice of
+ * an order. It throws unless each order has had one invoice, in order.
+ */
+export async function withInvoices<T>(
+  { url }: DistantCluster,
+  region: string,
+  use: (invoiced: (order: number) => Promise<void>) => Promise<T>,
+): Promise<T> {
+  const over = new AbortController();
+  const log = new Client(url, region).library.log("invoices");
+  let { tail: next } = await log.page({ from: { last: 1 } });
+  let arrival = Promise.withResolvers<void>();
+  const follow = async (): Promise<void> => {
+    for await (const { json } of log.tail({ from: next, signal: over.signal })) {
+      const { order } = json as Invoice;
+      if (order !== next) throw new Error(`Invoice ${next} is for order ${order}.`);
+      next += 1;
+      arrival.resolve();
+      arrival = Promise.withResolvers();
+    }
+  };
+  follow().catch((error: unknown) => over.abort(error));
+  const invoiced = async (order: number): Promise<void> => {
+    while (next <= order) await arrival.promise;
+  };
+  try {
+    return await use((order) =>
+      within(within(invoiced(order), over.signal), AbortSignal.timeout(PATIENCE_MS)),
+    );
+  } finally {
+    over.abort();
+  }
+}
+
+export function atMost(what: string, measured: number, limit: number, note = ""): Row {
+  return { what, measured, limit, holds: measured <= limit, note };
+}

@@ -1,0 +1,31 @@
+import { handlerGoals } from "../bench/handlers/goals.ts";
+import { latencyGoals, networkMs } from "../bench/handlers/times.ts";
+import { LEADER } from "../bench/regions/cluster.ts";
+import type { Row } from "../bench/regions/row.ts";
+
+/** All rows of the README's application but that of the idle logs, which takes longer than the rest. */
+export async function measureHandlers() {
+  return {
+    invoice: await handlerGoals.invoice(false),
+    outages: await handlerGoals.outages(false),
+    backlog: await handlerGoals.backlog(false),
+    bill: await handlerGoals.bill(false),
+  };
+}
+
+export type Handlers = Awaited<ReturnType<typeof measureHandlers>>;
+
+/** The time from an order to its invoice in each region of the leader, and the network's part of it, ms. */
+export const invoiceTimes = ({ invoice }: Handlers) =>
+  Object.keys(latencyGoals).map((region, at) => ({
+    region,
+    measured: invoice[at]?.measured ?? null,
+    limit: networkMs(region),
+  }));
+
+/** The longest wait for an invoice in these faults, which have names such as `leader-hangs`. */
+export function longestInvoiceWait({ outages }: Handlers, names: readonly string[]): Row | undefined {
+  return outages
+    .filter(({ region, fault }) => names.includes(`${region === LEADER ? "leader" : "follower"}-${fault}s`))
+    .sort((a, b) => (b.measured ?? 0) - (a.measured ?? 0))[0];
+}
