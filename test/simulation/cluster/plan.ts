@@ -13,9 +13,12 @@ export function varsOf({ regions, shards }: SplitPlan) {
 /** Handlers set alarms and wake shards, which could hide a fault. So every other seed runs without them. */
 export const hasHandlers = (seed: number): boolean => seed % 2 === 0;
 
+/** The seed of a run's random numbers. Runs without handlers count 1, 2, 3, so that they leave none out. */
+export const streamOf = (seed: number): number => (hasHandlers(seed) ? seed : (seed + 1) / 2);
+
 /** With handlers, a plan has more shards, and limits that a few records can reach. */
 export function drawClusterPlan(seed: number): SplitPlan {
-  const plan = drawPlainPlan(seed);
+  const plan = drawPlainPlan(streamOf(seed));
   if (!hasHandlers(seed)) return plan;
   const random = new Random(seed ^ 0x4a2d);
   const { appendBytesMax, uncommittedBytesMax, discovery, electionTimeoutMs } = plan.options;

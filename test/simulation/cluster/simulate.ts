@@ -14,7 +14,7 @@ import { Edge } from "./edge.ts";
 import { simulateGlobals } from "./globals.ts";
 import { Pipeline } from "./handlers/pipeline.ts";
 import { ClusterNetwork } from "./network.ts";
-import { drawClusterPlan, hasHandlers, regions } from "./plan.ts";
+import { drawClusterPlan, hasHandlers, regions, streamOf } from "./plan.ts";
 import { isPageOf, readers } from "./readers.ts";
 import { writers } from "./writers.ts";
 
@@ -28,7 +28,7 @@ const endMsMax = 1_800_000;
  * simulated clock, network and disk. Then it ends the faults, and judges what the applications saw.
  */
 export async function simulateCluster(seed: number, events: number, readable = false): Promise<Run> {
-  const world = new SplitWorld(seed, readable, drawClusterPlan(seed));
+  const world = new SplitWorld(streamOf(seed), readable, drawClusterPlan(seed));
   const network = new ClusterNetwork(world);
   const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
   for (const edge of edges) await edge.load();
