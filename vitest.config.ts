@@ -146,14 +146,14 @@ export default defineConfig(({ mode }) => ({
             wrangler: { configPath: "./wrangler.toml" },
             miniflare: {
               bindings: {
-                ELECTION_TIMEOUT_MS: "1500",
+                TIMBERLINE_ELECTION_TIMEOUT_MS: "1500",
                 // A leader's timer lingers for 100 ms after each heartbeat. Tests can evict it only in the pause that follows.
-                HEARTBEAT_MS: "300",
-                SLEEP_AFTER_MS: "0",
-                LOCAL: "on",
-                PLAN: "paid",
+                TIMBERLINE_HEARTBEAT_MS: "300",
+                TIMBERLINE_SLEEP_AFTER_MS: "0",
+                TIMBERLINE_LOCAL: "on",
+                TIMBERLINE_PLAN: "paid",
               },
-              r2Buckets: ["BACKUPS"],
+              r2Buckets: ["TIMBERLINE_BACKUPS"],
               durableObjects: {
                 BARE: { className: "BareObject", useSQLite: true },
                 DROWSY: { className: "DrowsyNode", useSQLite: true },

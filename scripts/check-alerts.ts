@@ -39,7 +39,11 @@ async function until(what: string, isThere: () => Promise<boolean>): Promise<voi
 
 const nodes = [1, 2, 3];
 const data = await mkdtemp(join(tmpdir(), "timberline-alerts-"));
-const vars = { FOLLOW_WRITERS: "off", ELECTION_TIMEOUT_MS: "3000", HEARTBEAT_MS: "200" };
+const vars = {
+  TIMBERLINE_FOLLOW_WRITERS: "off",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "3000",
+  TIMBERLINE_HEARTBEAT_MS: "200",
+};
 const entryPoint = "test/monitoring/worker/worker.ts";
 const cluster = await startCluster({
   data,

@@ -8,7 +8,7 @@ import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const LOG = "sleep";
 const SECONDS = "60";
-const SLEEP_AFTER_MS = "1000";
+const TIMBERLINE_SLEEP_AFTER_MS = "1000";
 const ASLEEP_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 /** Longer than two election timeouts of a local cluster: by then, alarms that were set before it slept have fired. */
@@ -42,7 +42,7 @@ await runProgram(USAGE, async () => {
   const seconds = integerOption("seconds", values.seconds, 1, 86_400);
   const directory = await mkdtemp(join(tmpdir(), "timberline-sleep-"));
   try {
-    const options = { data: join(directory, "data"), nodes: 3, port: 0, vars: { SLEEP_AFTER_MS } };
+    const options = { data: join(directory, "data"), nodes: 3, port: 0, vars: { TIMBERLINE_SLEEP_AFTER_MS } };
     await withCluster(options, ({ url }) => check(url, seconds));
   } finally {
     await rm(directory, { recursive: true });

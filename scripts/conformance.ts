@@ -14,7 +14,7 @@ import { parseCommandLine, runProgram, shardsOption, UsageError, urlOption } fro
 const SUITE = "test/conformance/conformance.test.ts";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const VITEST = join(ROOT, "node_modules/vitest/vitest.mjs");
-const NODES = 3;
+const nodeCount = 3;
 const EVERY_MS = 2_000;
 
 const USAGE = `Usage: npm run conformance -- [options]
@@ -45,10 +45,10 @@ await runProgram(USAGE, async () => {
   }
   if (values.splits && values.shards === String(shardsMax))
     throw new UsageError(`--splits needs fewer than ${shardsMax} shards`);
-  const vars = { SHARDS: String(shardsOption(values.shards)) };
+  const vars = { TIMBERLINE_SHARDS: String(shardsOption(values.shards)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
-    const options = { data: join(directory, "data"), nodes: NODES, port: 0, vars };
+    const options = { data: join(directory, "data"), nodes: nodeCount, port: 0, vars };
     await withCluster(options, async ({ url }) => {
       await runDisturbed(url, [
         ...(values.disturb ? [moveLeader] : []),
@@ -97,7 +97,7 @@ async function moveLeader(url: string, over: AbortSignal): Promise<string> {
   let moves = 0;
   while (await isDue(over)) {
     const { leader } = await currentLeader(url);
-    await moveLeadership(url, (leader % NODES) + 1);
+    await moveLeadership(url, (leader % nodeCount) + 1);
     moves += 1;
   }
   return `Leadership moved ${moves} times`;

@@ -25,7 +25,7 @@ sessions. Exits with 1 if b is refused anything, or if its median wait is ${FACT
   --only NAMES   Only these attacks, by commas: polls, lists, appends, consumers, brackets, sessions
   --help         Show this`;
 
-const secret = { ADMIN_TOKEN: crypto.randomUUID(), JWT_SECRET: crypto.randomUUID() };
+const secret = { TIMBERLINE_ADMIN_TOKEN: crypto.randomUUID(), TIMBERLINE_JWT_SECRET: crypto.randomUUID() };
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
@@ -103,7 +103,9 @@ async function ask({ url, headers }: Tenant, method: string, path: string, body?
 
 function tokenOf(prefix: string): Promise<string> {
   const token = new SignJWT({ actions: ["read", "append", "admin"], prefix });
-  return token.setProtectedHeader({ alg: "HS256" }).sign(new TextEncoder().encode(secret.JWT_SECRET));
+  return token
+    .setProtectedHeader({ alg: "HS256" })
+    .sign(new TextEncoder().encode(secret.TIMBERLINE_JWT_SECRET));
 }
 
 function quantile(values: readonly number[], share: number): number {

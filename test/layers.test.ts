@@ -90,7 +90,8 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
 
 test("only three files take objects from the bindings, so that no call leaves the jurisdiction", () => {
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
-  const takes = /\.(NODES|RUNNERS)\b|\{[^{}]*\b(NODES|RUNNERS)\b[^{}]*\} =/;
+  const takes =
+    /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
     "node/handlers/object-calls.ts",
     "node/timberline-node.ts",

@@ -28,10 +28,10 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   memory,
 };
 
-const DISTANT = "with simulated distances and storage in memory";
+const withDistances = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = measuredText(`not at Cloudflare, ${DISTANT}`, figures.three, figures.handlers);
+  const conditions = measuredText(`not at Cloudflare, ${withDistances}`, figures.three, figures.handlers);
   return [
     picture("./docs/images"),
     headlines(figures).join("\n"),
@@ -75,7 +75,7 @@ function latency({ three, five }: Figures): readonly string[] {
   ];
   return [
     table(["with the leader in wnam, from", "wnam", "enam", "weur"], rows),
-    `Each time is the shortest of five tries, less the time of a local read (about ${msText(three.localMs)}).\n${measuredText(DISTANT, three, five)}`,
+    `Each time is the shortest of five tries, less the time of a local read (about ${msText(three.localMs)}).\n${measuredText(withDistances, three, five)}`,
   ];
 }
 
@@ -90,7 +90,7 @@ function pauses({ three, five, sixteen }: Figures): readonly string[] {
   ]);
   return [
     table(["what happens", "three nodes", "five nodes", "sixteen shards"], rows),
-    measuredText(`in single runs, ${DISTANT}`, three, five, sixteen),
+    measuredText(`in single runs, ${withDistances}`, three, five, sixteen),
   ];
 }
 
@@ -131,7 +131,7 @@ function handlers({ handlers: part, idle }: Figures): readonly string[] {
       `${msText(idle.fewMs)}; ${msText(idle.measured)}`,
     ],
   ];
-  return [table(["three nodes, default options", "measured"], rows), measuredText(DISTANT, part, idle)];
+  return [table(["three nodes, default options", "measured"], rows), measuredText(withDistances, part, idle)];
 }
 
 function handlerCost({ handlers: part }: Figures): readonly string[] {

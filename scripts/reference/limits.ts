@@ -37,7 +37,9 @@ const characters = (value: number): string => `${count(value)} characters`;
 const disconnected = ["the connection is closed"] as const;
 const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
 
-const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({ PLAN: "paid" });
+const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({
+  TIMBERLINE_PLAN: "paid",
+});
 
 /** The greatest value of a parameter that reads take. */
 function ofRead(name: string): number {
@@ -101,13 +103,13 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   "A cluster": [
     ["nodes; an odd number when the cluster is made", count(NODES_MAX), "cluster-size"],
     [
-      'storage of a shard with `PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
+      'storage of a shard with `TIMBERLINE_PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
       `${storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
     [
       "storage of a shard on the free plan, with a reserve of a quarter; less if the cluster has more than five nodes",
-      `${optionsFrom({ PLAN: "free" }).storageBytesMax / 1e9} GB`,
+      `${optionsFrom({ TIMBERLINE_PLAN: "free" }).storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
     ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],

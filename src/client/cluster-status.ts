@@ -2,7 +2,7 @@ import type { HandlerSummary } from "./handler-state.ts";
 
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {
-  /** The cluster's name: the variable `CLUSTER` of its Worker. */
+  /** The cluster's name: the variable `TIMBERLINE_CLUSTER` of its Worker. */
   readonly name: string;
   /** Only if it has one: its Durable Objects run and store their data only there. */
   readonly jurisdiction?: "eu" | "us" | undefined;

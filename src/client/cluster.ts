@@ -160,7 +160,7 @@ export class Cluster {
   }
 
   /**
-   * Erases a cluster that the Worker served before its variable `CLUSTER` was changed, and its archive. **That can't be undone.**
+   * Erases a cluster that the Worker served before its variable `TIMBERLINE_CLUSTER` was changed, and its archive. **That can't be undone.**
    * Backups stay. The name that is in use gets the problem `cluster-in-use`. After a failure, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */

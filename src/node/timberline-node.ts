@@ -46,18 +46,18 @@ const endedFull = new Set<string>();
 const stoppedByLimit = new Set<string>();
 
 /** The key of the pin in an object that stands for a cluster in a jurisdiction: see decision 28. */
-const JURISDICTION = "jurisdiction";
+const JURISDICTION_PIN = "jurisdiction";
 
 /** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
 const BOOTSTRAP_RECORD = "bootstrap-record";
 
 export interface NodeEnv extends NodeVars {
-  readonly NODES: DurableObjectNamespace;
-  readonly RUNNERS: DurableObjectNamespace;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace;
+  readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
-  readonly ARCHIVE?: R2Bucket;
-  readonly CLUSTER?: string;
-  readonly TRACE?: string;
+  readonly TIMBERLINE_ARCHIVE?: R2Bucket;
+  readonly TIMBERLINE_CLUSTER?: string;
+  readonly TIMBERLINE_TRACE?: string;
 }
 
 /**
@@ -76,12 +76,12 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     super(ctx, env);
-    softInvariants.areFatal = env.LOCAL === "on";
+    softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
     // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
-    const nodes = own ? env.NODES.jurisdiction(own) : env.NODES;
+    const nodes = own ? env.TIMBERLINE_NODES.jurisdiction(own) : env.TIMBERLINE_NODES;
     const options = optionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
@@ -96,12 +96,14 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
         until: (work) => this.#counters.until(work),
         guard: (run) => this.#guard(run),
       }),
-      bucket: env.ARCHIVE ?? null,
+      bucket: env.TIMBERLINE_ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
       messageTimeoutMs: options.electionTimeoutMs,
       node: () => this.#node,
       trace:
-        env.TRACE === "on" ? (event) => console.log(JSON.stringify({ node: ctx.id.name, ...event })) : null,
+        env.TIMBERLINE_TRACE === "on"
+          ? (event) => console.log(JSON.stringify({ node: ctx.id.name, ...event }))
+          : null,
       guard: (run) => this.#guard(run),
     });
     this.#node = new Node(host, options);
@@ -286,7 +288,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     const name = `${sent.shard}/${sent.id}`;
     if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
       return new Response(null, { status: 400 });
-    if (this.ctx.storage.kv.get(JURISDICTION) !== undefined) return Response.json(false);
+    if (this.ctx.storage.kv.get(JURISDICTION_PIN) !== undefined) return Response.json(false);
     return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
 
@@ -303,8 +305,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   #jurisdiction(pin: string | null): string | null {
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
     const { kv } = this.ctx.storage;
-    const known = kv.get<string>(JURISDICTION);
-    if (known === undefined && pin !== null) kv.put(JURISDICTION, pin);
+    const known = kv.get<string>(JURISDICTION_PIN);
+    if (known === undefined && pin !== null) kv.put(JURISDICTION_PIN, pin);
     return known ?? pin;
   }
 
@@ -320,7 +322,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   async #abort(erases: boolean): Promise<Response> {
-    if (this.env.LOCAL !== "on") return new Response(null, { status: 404 });
+    if (this.env.TIMBERLINE_LOCAL !== "on") return new Response(null, { status: 404 });
     if (erases) return this.#erase();
     this.ctx.abort("a crash was asked for");
     return new Response(null);

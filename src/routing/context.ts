@@ -31,19 +31,19 @@ export interface RequestContext {
 /** How long the check of a changed jurisdiction may take, ms. */
 const checkMs = 5_000;
 
-/** The variable `JURISDICTION`, as each isolate has used it so far. */
+/** The variable `TIMBERLINE_JURISDICTION`, as each isolate has used it so far. */
 const jurisdictions = new WeakMap<Api, string>();
 
 /**
- * The first shard, for a call. An isolate can outlive a change of `JURISDICTION`. It then knows other shards, and would go to their
+ * The first shard, for a call. An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It then knows other shards, and would go to their
  * objects at once. So it asks the first nodes, which notice a wrong jurisdiction. Throws the problem `misconfigured`.
  */
 export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
   const shard = firstShard(env);
-  const { JURISDICTION: jurisdiction = "" } = env;
+  const { TIMBERLINE_JURISDICTION: jurisdiction = "" } = env;
   if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
     const asked = Promise.all(shard.members.map((member) => nodes.status(member)));
-    await reachingAll(checkMs, asked, "JURISDICTION has changed, and can't be checked now.");
+    await reachingAll(checkMs, asked, "TIMBERLINE_JURISDICTION has changed, and can't be checked now.");
   }
   jurisdictions.set(api, jurisdiction);
   return shard;
@@ -53,7 +53,7 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
 export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
   call.deadline - api.world.now();
 
-/** What all requests of one isolate share. It is kept by the names of shards, so a new `CLUSTER` inherits none of it. */
+/** What all requests of one isolate share. It is kept by the names of shards, so a new `TIMBERLINE_CLUSTER` inherits none of it. */
 export interface Api {
   readonly world: World;
   readonly router: Router;

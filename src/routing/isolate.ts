@@ -70,7 +70,7 @@ export const isolate: World = {
  * it may be sent twice. The object stays in its own jurisdiction, whatever the variable says.
  */
 export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
-  const env = { ...bindings, JURISDICTION: jurisdiction ?? "" };
+  const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
   const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
   const { shards } = createApi(isolate);
   return (command: AppendCommand): Promise<Outcome> => {

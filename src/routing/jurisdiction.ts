@@ -5,17 +5,20 @@ import { isJurisdiction, type Jurisdiction, regionsWithin } from "../protocol/pl
 import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 
-type Vars = Pick<Env, "JURISDICTION" | "LOCAL">;
+type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 
 /** The bindings that lead to the nodes. */
-export type NodesEnv = Vars & Pick<Env, "NODES">;
+export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES">;
 
-/** The variable `JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
-export function jurisdictionOf({ JURISDICTION: text = "" }: Vars): Jurisdiction | null {
+/** The variable `TIMBERLINE_JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
+export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {
   if (text === "") return null;
   if (isJurisdiction(text)) return text;
   const known = Object.keys(regionsWithin).join(", ");
-  throw new Problem("misconfigured", `JURISDICTION is "${text}"; it must be empty, or one of ${known}.`);
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_JURISDICTION is "${text}"; it must be empty, or one of ${known}.`,
+  );
 }
 
 /** Throws a problem of this kind if a region is outside the jurisdiction. `source` is what has named the regions. */
@@ -41,10 +44,10 @@ export function assertWithin(
 export function nodesOf(env: NodesEnv): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);
   try {
-    return jurisdiction === null ? env.NODES : env.NODES.jurisdiction(jurisdiction);
+    return jurisdiction === null ? env.TIMBERLINE_NODES : env.TIMBERLINE_NODES.jurisdiction(jurisdiction);
   } catch (error) {
     // Plain workerd has no jurisdictions, and a project must run there with the variables of its deployment.
-    if (isLocal(env)) return env.NODES;
+    if (isLocal(env)) return env.TIMBERLINE_NODES;
     throw error;
   }
 }
@@ -75,20 +78,23 @@ export async function pinJurisdiction(env: NodesEnv, node: NodeAddress): Promise
 /** Erases the pins of a purged cluster. Throws `TransportError`. */
 export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): Promise<void> {
   if (inForce(env) !== "")
-    await Promise.all(pinHolders.map((id) => eraseNode(env.NODES, { shard: cluster, id, region: "" })));
+    await Promise.all(
+      pinHolders.map((id) => eraseNode(env.TIMBERLINE_NODES, { shard: cluster, id, region: "" })),
+    );
 }
 
 /** The jurisdiction that the objects really are in; empty: none. */
-const inForce = (env: NodesEnv): string => (nodesOf(env) === env.NODES ? "" : (env.JURISDICTION ?? ""));
+const inForce = (env: NodesEnv): string =>
+  nodesOf(env) === env.TIMBERLINE_NODES ? "" : (env.TIMBERLINE_JURISDICTION ?? "");
 
 async function ask(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<void> {
   const own = inForce(env);
-  const found = await jurisdictionAt(env.NODES, holder, pins ? own : null);
+  const found = await jurisdictionAt(env.TIMBERLINE_NODES, holder, pins ? own : null);
   if (found === null || found === own) return;
   const detail =
     found === ""
-      ? `The cluster ${holder.shard} was made without a jurisdiction. Remove JURISDICTION = "${own}"`
-      : `The cluster ${holder.shard} was made in the jurisdiction ${found}. Set JURISDICTION = "${found}" again`;
+      ? `The cluster ${holder.shard} was made without a jurisdiction. Remove TIMBERLINE_JURISDICTION = "${own}"`
+      : `The cluster ${holder.shard} was made in the jurisdiction ${found}. Set TIMBERLINE_JURISDICTION = "${found}" again`;
   throw new Problem(
     "misconfigured",
     `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,

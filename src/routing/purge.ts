@@ -23,7 +23,9 @@ export async function purgeCluster(call: Call, cluster: Shard): Promise<Purged> 
   const { env } = call;
   const erased = await new Eraser(call, cluster).eraseAll();
   // Only now no leader writes segments any more.
-  const segments = env.ARCHIVE ? await empty(env.ARCHIVE, archivePrefix(nodesOf(env), cluster.name)) : 0;
+  const segments = env.TIMBERLINE_ARCHIVE
+    ? await empty(env.TIMBERLINE_ARCHIVE, archivePrefix(nodesOf(env), cluster.name))
+    : 0;
   await eraseJurisdictionRecords(env, cluster.name);
   return { ...erased, segments };
 }

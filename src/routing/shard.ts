@@ -57,7 +57,7 @@ export function isShardSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 
-/** The regions of the cluster, if the variable `REGIONS` is not set. */
+/** The regions of the cluster, if the variable `TIMBERLINE_REGIONS` is not set. */
 const regionsByDefault = "wnam,enam,weur";
 
 /**
@@ -66,7 +66,7 @@ const regionsByDefault = "wnam,enam,weur";
  */
 let regionsInCode: readonly string[] | null = null;
 
-/** Sets the regions of the cluster. They override the variable `REGIONS`. */
+/** Sets the regions of the cluster. They override the variable `TIMBERLINE_REGIONS`. */
 export function setOwnRegions(regions: readonly string[]): void {
   regionsInCode = regions;
 }
@@ -74,25 +74,31 @@ export function setOwnRegions(regions: readonly string[]): void {
 /** The regions of the cluster. Throws the problem `misconfigured`. */
 export function ownRegions(env: Env): readonly string[] {
   const regions =
-    regionsInCode ?? (env.REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
+    regionsInCode ?? (env.TIMBERLINE_REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
   const unknown = regions.find((region) => !isRegion(region));
   if (unknown !== undefined)
-    throw new Problem("misconfigured", `REGIONS names "${unknown}", which is not a location hint.`);
+    throw new Problem(
+      "misconfigured",
+      `TIMBERLINE_REGIONS names "${unknown}", which is not a location hint.`,
+    );
   if (!isShardSize(regions.length)) {
     throw new Problem(
       "misconfigured",
-      `REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
+      `TIMBERLINE_REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
     );
   }
-  assertWithin(env, regions, "REGIONS", "misconfigured");
+  assertWithin(env, regions, "TIMBERLINE_REGIONS", "misconfigured");
   return regions;
 }
 
 /** How many shards the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
-function configuredShards({ SHARDS = "" }: Env): number {
-  const shards = shardCounts.find((count) => String(count) === (SHARDS.trim() || "1"));
+function configuredShards({ TIMBERLINE_SHARDS = "" }: Env): number {
+  const shards = shardCounts.find((count) => String(count) === (TIMBERLINE_SHARDS.trim() || "1"));
   if (shards !== undefined) return shards;
-  throw new Problem("misconfigured", `SHARDS is "${SHARDS}"; it must be one of ${shardCounts.join(", ")}.`);
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_SHARDS is "${TIMBERLINE_SHARDS}"; it must be one of ${shardCounts.join(", ")}.`,
+  );
 }
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
@@ -100,7 +106,7 @@ let last: { readonly variables: string; readonly shard: Shard } | null = null;
 /** This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function firstShard(env: Env): Shard {
   const name = clusterNameFrom(env);
-  const variables = `${name}|${regionsInCode ?? env.REGIONS}|${env.SHARDS}|${env.JURISDICTION}`;
+  const variables = `${name}|${regionsInCode ?? env.TIMBERLINE_REGIONS}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
   if (last?.variables !== variables)
     last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
   return last.shard;

@@ -12,11 +12,11 @@ import { Runner } from "./runner.ts";
  * The Durable Object in which one handler runs for one node. It has no storage and no alarm. It exists so
  * that the handler has connections and subrequests of its own, and never runs inside a node.
  */
-export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "PLAN">> {
+export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
   readonly #runner = new Runner({
     env: this.env,
     // An invocation may fetch 50 times on the free plan, and 10,000 times on the paid one.
-    waitsMax: this.env.PLAN === "paid" ? 1_000 : 12,
+    waitsMax: this.env.TIMBERLINE_PLAN === "paid" ? 1_000 : 12,
     after: byTimer,
     now: () => Date.now(),
     outages,

@@ -27,7 +27,7 @@ export interface StartOptions {
   readonly port?: number;
   /** A directory whose logs survive `stop`. @default a temporary directory, which `stop` removes */
   readonly data?: string;
-  /** Variables of the Worker, such as `CORS_ORIGINS` or `JWT_SECRET`. @default {} */
+  /** Variables of the Worker, such as `TIMBERLINE_CORS_ORIGINS` or `TIMBERLINE_JWT_SECRET`. @default {} */
   readonly vars?: Readonly<Record<string, string>>;
 }
 
@@ -47,7 +47,7 @@ export interface LocalTimberline extends AsyncDisposable {
 }
 
 /** Short timeouts, so that a test does not wait long for the next leader. */
-const quick = { ELECTION_TIMEOUT_MS: "500", HEARTBEAT_MS: "50" };
+const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: "50" };
 
 /**
  * Starts a cluster for tests, and resolves once it serves. It needs `wrangler` (or `miniflare`) in the project, and Node
@@ -69,7 +69,11 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
   const clean = async (): Promise<void> => {
     if (options.data === undefined) await rm(data, { recursive: true, force: true });
   };
-  const vars = { ...quick, ...options.vars, ...(token === undefined ? {} : { ADMIN_TOKEN: token }) };
+  const vars = {
+    ...quick,
+    ...options.vars,
+    ...(token === undefined ? {} : { TIMBERLINE_ADMIN_TOKEN: token }),
+  };
   const starting = startCluster({ data, nodes, port, vars, entryPoint, path, onLog: () => undefined });
   const cluster = await starting.catch((error) => clean().then(() => Promise.reject(error)));
   let stopped: Promise<void> | null = null;
@@ -78,7 +82,7 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
     return stopped;
   };
   const { url } = cluster;
-  const headers = bearer(vars.ADMIN_TOKEN);
+  const headers = bearer(vars.TIMBERLINE_ADMIN_TOKEN);
   const leader = async (): Promise<number> => (await currentLeader(url, headers)).leader;
   return {
     url,

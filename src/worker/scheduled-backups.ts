@@ -7,12 +7,13 @@ import type { Env } from "../protocol/platform/env.ts";
 import { serveOwn } from "./own-client.ts";
 
 /**
- * Backs up the cluster into the bucket `BACKUPS`, and then removes all but its newest `BACKUPS_KEEP` backups.
+ * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest `TIMBERLINE_BACKUPS_KEEP` backups.
  * @param at the time of the schedule, ms since the epoch
  */
 export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
-  const { BACKUPS: bucket } = env;
-  if (bucket === undefined) throw new Error("There is no bucket for backups: bind one as BACKUPS.");
+  const { TIMBERLINE_BACKUPS: bucket } = env;
+  if (bucket === undefined)
+    throw new Error("There is no bucket for backups: bind one as TIMBERLINE_BACKUPS.");
   const kept = keptOf(env);
   const cluster = clusterNameFrom(env);
   const connection = new Connection({
@@ -23,10 +24,10 @@ export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   await removeOld(bucket, cluster, kept);
 }
 
-function keptOf({ BACKUPS_KEEP: text = "30" }: Env): number {
+function keptOf({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Env): number {
   const kept = Number(text);
   if (Number.isSafeInteger(kept) && kept > 0 && kept <= keptMax) return kept;
-  throw new Error(`BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`);
+  throw new Error(`TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`);
 }
 
 /** All pieces of an upload but the last must have the same size, and at least 5 MiB. */

@@ -22,13 +22,13 @@ export function createWholeApp(api: Api): LazyApp {
 
 /** Options in code. Each option overrides its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
-  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `REGIONS`. */
+  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `TIMBERLINE_REGIONS`. */
   readonly regions?: readonly Region[];
-  /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
+  /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
    * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
-   * This function replaces signed tokens. `ADMIN_TOKEN` still works, and its requests do not come here.
+   * This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and its requests do not come here.
    * It gets the request as it came, but without cookies if a page of another origin sent it.
    * It must not read the body. If it throws, nothing happens, and the answer is 500.
    */
@@ -60,7 +60,7 @@ export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
   { origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
 ): Hono<{ Bindings: Bindings }> {
-  const vars = origins && { CORS_ORIGINS: [origins].flat().join(",") };
+  const vars = origins && { TIMBERLINE_CORS_ORIGINS: [origins].flat().join(",") };
   return new Hono<{ Bindings: Bindings }>().all("*", (c) => {
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;

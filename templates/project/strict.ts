@@ -9,5 +9,5 @@ export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineRunner = strictObject(worker.TimberlineRunner);
 
-/** Keep the plan the same as `PLAN` in wrangler.toml. Each start begins a new day of the free plan. */
+/** Keep the plan the same as `TIMBERLINE_PLAN` in wrangler.toml. Each start begins a new day of the free plan. */
 export default strictWorker(worker.default, { plan: "free" });

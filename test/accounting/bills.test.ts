@@ -19,7 +19,9 @@ import {
 } from "./walk.ts";
 
 // Rare heartbeats keep the bill of a request the same on a busy machine.
-const cluster = useCluster({ vars: { ...vars, HEARTBEAT_MS: "2000", ELECTION_TIMEOUT_MS: "8000" } });
+const cluster = useCluster({
+  vars: { ...vars, TIMBERLINE_HEARTBEAT_MS: "2000", TIMBERLINE_ELECTION_TIMEOUT_MS: "8000" },
+});
 const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
 
 /** The most that one request may be billed, with room for background tasks. docs/guides/browsers.md states the figures of an anonymous one. */

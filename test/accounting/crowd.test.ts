@@ -52,12 +52,12 @@ beforeAll(async () => {
   const runtime = { compatibilityDate, compatibilityFlags: ["enable_request_signal"] };
   const env = {
     ...Object.fromEntries(
-      Object.entries({ ...vars, REGIONS: "weur" }).map(([name, value]) => [
+      Object.entries({ ...vars, TIMBERLINE_REGIONS: "weur" }).map(([name, value]) => [
         name,
         { type: "text", value } as const,
       ]),
     ),
-    NODES: { type: "durable-object", worker: "nodes", exportName: "TimberlineNode" },
+    TIMBERLINE_NODES: { type: "durable-object", worker: "nodes", exportName: "TimberlineNode" },
   } as const;
   const CACHE = { type: "worker", worker: "nodes", exportName: "TimberlineCache" } as const;
   vi.stubEnv("MINIFLARE_WORKERD_V8_FLAGS", "--expose-gc --no-concurrent-array-buffer-sweeping");

@@ -43,11 +43,11 @@ export interface Probe {
 export type Send = (probe: Probe) => Promise<Response>;
 
 export const vars = {
-  ADMIN_TOKEN: "admin",
-  JWT_SECRET: "s".repeat(32),
-  PUBLIC_LOGS: "on",
-  MCP: "on",
-  TENANT_QUOTA: "1",
+  TIMBERLINE_ADMIN_TOKEN: "admin",
+  TIMBERLINE_JWT_SECRET: "s".repeat(32),
+  TIMBERLINE_PUBLIC_LOGS: "on",
+  TIMBERLINE_MCP: "on",
+  TIMBERLINE_TENANT_QUOTA: "1",
 };
 export const admin = { Authorization: "Bearer admin" };
 
@@ -56,7 +56,9 @@ export async function tenant(prefix: string, limits = {}): Promise<Texts> {
   const token = new SignJWT({ actions: ["read", "append", "admin"], prefix, limits }).setProtectedHeader({
     alg: "HS256",
   });
-  return { Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.JWT_SECRET))}` };
+  return {
+    Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET))}`,
+  };
 }
 
 export const anonymous: Texts = { "CF-Connecting-IP": "192.0.2.1" };

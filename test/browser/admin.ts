@@ -1,13 +1,13 @@
 import { untilServed } from "../../src/tools/local/requests.ts";
 
-const ADMIN_TOKEN = "an-administrator";
+const TIMBERLINE_ADMIN_TOKEN = "an-administrator";
 
 /** Signs the tokens of pages. */
-export const JWT_SECRET = "a secret of a good length, for tests";
+export const TIMBERLINE_JWT_SECRET = "a secret of a good length, for tests";
 
 /** The variables of a cluster that asks for tokens; pages of `origins` may use it. */
 export const securedFor = (...origins: readonly string[]) => ({
-  vars: { ADMIN_TOKEN, JWT_SECRET, CORS_ORIGINS: origins.join() },
+  vars: { TIMBERLINE_ADMIN_TOKEN, TIMBERLINE_JWT_SECRET, TIMBERLINE_CORS_ORIGINS: origins.join() },
 });
 
 /** The requests of an administrator during a test; each is repeated until it is answered. */
@@ -20,7 +20,7 @@ export class Admin {
 
   /** For a client with all permissions. */
   get setting(): { readonly url: string; readonly token: string } {
-    return { url: this.#url(), token: ADMIN_TOKEN };
+    return { url: this.#url(), token: TIMBERLINE_ADMIN_TOKEN };
   }
 
   createLog(log: string): Promise<unknown> {
@@ -56,7 +56,7 @@ export class Admin {
   }
 
   #send(method: string, path: string, body: string | null = null, headers: Record<string, string> = {}) {
-    const init = { method, body, headers: { Authorization: `Bearer ${ADMIN_TOKEN}`, ...headers } };
+    const init = { method, body, headers: { Authorization: `Bearer ${TIMBERLINE_ADMIN_TOKEN}`, ...headers } };
     return untilServed(new URL(path, this.#url()), init);
   }
 }

@@ -8,7 +8,11 @@ import { useChromium } from "./chromium.ts";
 
 /** Only with this many shards is the room outside of the first one. */
 const shards = 16;
-const site = useSite("chat", { SHARDS: String(shards), PASSWORD: "people", AGENT_PASSWORD: "robots" });
+const site = useSite("chat", {
+  TIMBERLINE_SHARDS: String(shards),
+  PASSWORD: "people",
+  AGENT_PASSWORD: "robots",
+});
 const browser = useChromium({ username: "ann", password: "people" });
 
 async function say(page: Page, text: string): Promise<void> {

@@ -1,7 +1,7 @@
 import { sign } from "hono/jwt";
 import { beforeAll } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
-import { Admin, JWT_SECRET, securedFor } from "./admin.ts";
+import { Admin, securedFor, TIMBERLINE_JWT_SECRET } from "./admin.ts";
 import { type Chromium, useChromium } from "./chromium.ts";
 import { useSite } from "./site.ts";
 
@@ -12,7 +12,7 @@ const TOKEN_S = 600;
 export interface Scene {
   readonly admin: Admin;
   readonly browser: Chromium;
-  /** An origin in `CORS_ORIGINS`, and one that is not in it. */
+  /** An origin in `TIMBERLINE_CORS_ORIGINS`, and one that is not in it. */
   readonly allowed: string;
   readonly foreign: string;
   /** The URL of a log's records. */
@@ -36,7 +36,7 @@ export async function useScene(log: string): Promise<Scene> {
     sessions: () => `${cluster.url}/v1/sessions`,
     token: (prefix) => {
       const exp = Math.floor(Date.now() / 1_000) + TOKEN_S;
-      return sign({ actions: ["read", "append"], prefix, exp }, JWT_SECRET, "HS256");
+      return sign({ actions: ["read", "append"], prefix, exp }, TIMBERLINE_JWT_SECRET, "HS256");
     },
   };
 }

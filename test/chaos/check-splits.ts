@@ -38,12 +38,12 @@ const steps: readonly (readonly [SplitPlan["by"], FaultKind | null])[] = [
 
 /** The times of a deployed cluster, because the heartbeats of seven shards would keep one thread busy. Only splits come sooner. */
 const ownVars = {
-  ELECTION_TIMEOUT_MS: "2000",
-  HEARTBEAT_MS: "500",
-  SLEEP_AFTER_MS: "1000",
-  WRITERS_WINDOW_MS: "10000",
-  SPLIT_AFTER_MS: "4200",
-  SPLIT_WRITES_PER_SECOND: "18",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "2000",
+  TIMBERLINE_HEARTBEAT_MS: "500",
+  TIMBERLINE_SLEEP_AFTER_MS: "1000",
+  TIMBERLINE_WRITERS_WINDOW_MS: "10000",
+  TIMBERLINE_SPLIT_AFTER_MS: "4200",
+  TIMBERLINE_SPLIT_WRITES_PER_SECOND: "18",
 };
 
 /** Live readers, readers and consumers use this many of the logs. */

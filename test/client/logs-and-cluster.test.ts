@@ -49,7 +49,7 @@ describe("logs", () => {
 });
 
 describe("a cluster", () => {
-  const small = useCluster({ nodes: 1, vars: { CLUSTER: "second" } });
+  const small = useCluster({ nodes: 1, vars: { TIMBERLINE_CLUSTER: "second" } });
 
   it("has the name that its Worker gives it", async () => {
     const cluster = new Timberline({ url: small.url }).cluster();

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { Log, SnapshotOrRecord } from "../../src/client/index.ts";
 import type { TokenSource } from "../../src/client/options.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { JWT_SECRET, securedFor } from "../browser/admin.ts";
+import { securedFor, TIMBERLINE_JWT_SECRET } from "../browser/admin.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { CuttingProxy } from "./cutting-proxy.ts";
 import { followWhileLeadersCrash, readersEnd } from "./scenarios/live-readers.ts";
@@ -145,9 +145,9 @@ describe("a live reader whose tokens expire", () => {
     const shortLived = (): Promise<string> => {
       givenAt.push(Date.now());
       const exp = Math.floor(Date.now() / 1_000) + 4;
-      return sign({ actions: ["read"], prefix: via, exp }, JWT_SECRET, "HS256");
+      return sign({ actions: ["read"], prefix: via, exp }, TIMBERLINE_JWT_SECRET, "HS256");
     };
-    const writer = await sign({ actions: ["append", "admin"], prefix: via }, JWT_SECRET, "HS256");
+    const writer = await sign({ actions: ["append", "admin"], prefix: via }, TIMBERLINE_JWT_SECRET, "HS256");
     const logFor = (token: TokenSource) => new Timberline({ url: secured.url, token }).log(via);
     const writing = logFor(writer);
     await writing.create();

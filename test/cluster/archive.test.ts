@@ -13,16 +13,16 @@ const recordBytes = 100_000;
 const count = (10 * storageBytesMax) / recordBytes;
 
 const vars = {
-  STORAGE_MAX_BYTES: String(storageBytesMax),
-  ARCHIVE_AFTER_BYTES: "200000",
-  ARCHIVE_SEGMENT_BYTES: "400000",
+  TIMBERLINE_STORAGE_MAX_BYTES: String(storageBytesMax),
+  TIMBERLINE_ARCHIVE_AFTER_BYTES: "200000",
+  TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "400000",
 };
 const cluster = useCluster({ vars });
 
 const textOf = (i: number): string => `${i} `.padEnd(recordBytes, "x");
 
 /** How many objects are in the bucket. */
-const objects = (): number => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs")).length;
+const objects = (): number => readdirSync(join(cluster.directory, "data/r2/TIMBERLINE_ARCHIVE/blobs")).length;
 
 /** The size of the largest node's storage, bytes. */
 async function storageBytes(): Promise<number> {

@@ -4,7 +4,7 @@ import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, readFrom, send } from "./requests.ts";
 
 /** Records may take 3 MB of it. */
-const cluster = useCluster({ vars: { STORAGE_MAX_BYTES: "4000000" } });
+const cluster = useCluster({ vars: { TIMBERLINE_STORAGE_MAX_BYTES: "4000000" } });
 
 const body = "x".repeat(100_000);
 const full = { status: 507, body: { type: expect.stringContaining("/problems/storage-full") } };

@@ -8,12 +8,12 @@ import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 
 const entryPoint = fileURLToPath(new URL("worker/worker.ts", import.meta.url));
-const timing = { ELECTION_TIMEOUT_MS: "4000", HEARTBEAT_MS: "400" };
+const timing = { TIMBERLINE_ELECTION_TIMEOUT_MS: "4000", TIMBERLINE_HEARTBEAT_MS: "400" };
 
 /** The variables of a deployment. */
-const anywhere = { JURISDICTION: "", REGIONS: "weur,eeur,weur" };
-const eu = { JURISDICTION: "eu", REGIONS: "weur,eeur,weur" };
-const us = { JURISDICTION: "us", REGIONS: "wnam,enam,enam" };
+const anywhere = { TIMBERLINE_JURISDICTION: "", TIMBERLINE_REGIONS: "weur,eeur,weur" };
+const eu = { TIMBERLINE_JURISDICTION: "eu", TIMBERLINE_REGIONS: "weur,eeur,weur" };
+const us = { TIMBERLINE_JURISDICTION: "us", TIMBERLINE_REGIONS: "wnam,enam,enam" };
 
 /** Every name and record of these tests has this text. */
 const secret = "patient";
@@ -52,8 +52,8 @@ describe("a Worker with a jurisdiction", () => {
     const { id, ...object } = JSON.parse(message.slice("object ".length));
     objects.set(id, object);
   };
-  const local = useCluster({ entryPoint, onLog, vars: { ...eu, ...timing, SHARDS: "2" } });
-  const reason = 'Set JURISDICTION = "eu" again';
+  const local = useCluster({ entryPoint, onLog, vars: { ...eu, ...timing, TIMBERLINE_SHARDS: "2" } });
+  const reason = 'Set TIMBERLINE_JURISDICTION = "eu" again';
   const client = () => new Timberline({ url: local.url });
   const namesIn = (where: string) =>
     [...objects.values()].flatMap(({ name, jurisdiction }) => (jurisdiction === where ? [name] : [])).sort();
@@ -99,10 +99,12 @@ describe("a Worker with a jurisdiction", () => {
     expect(await send(local, {}, "POST /v1/cluster/members", { add: [{ region: "enam" }] })).toContain(
       `400 The body ${outside}`,
     );
-    expect(await send(local, { REGIONS: "weur,enam,wnam" }, "GET /v1/logs")).toContain(
-      `500 REGIONS ${outside}`,
+    expect(await send(local, { TIMBERLINE_REGIONS: "weur,enam,wnam" }, "GET /v1/logs")).toContain(
+      `500 TIMBERLINE_REGIONS ${outside}`,
     );
-    expect(await send(local, { JURISDICTION: "EU" }, "GET /v1/logs")).toContain('500 JURISDICTION is "EU"');
+    expect(await send(local, { TIMBERLINE_JURISDICTION: "EU" }, "GET /v1/logs")).toContain(
+      '500 TIMBERLINE_JURISDICTION is "EU"',
+    );
     expect(objects.size).toBe(before);
   });
 
@@ -127,7 +129,7 @@ describe("a Worker with a jurisdiction", () => {
   });
 
   test("purges an earlier cluster only in its jurisdiction, and its pins too", async () => {
-    const old = { CLUSTER: "old", SHARDS: "1", isNew: true };
+    const old = { TIMBERLINE_CLUSTER: "old", TIMBERLINE_SHARDS: "1", isNew: true };
     const purge = (vars: object) =>
       send(local, vars, "POST /v1/cluster/purge?timeout_ms=60000", { name: "old" });
     expect(await send(local, old, "GET /v1/logs")).toBe("200");
@@ -139,7 +141,7 @@ describe("a Worker with a jurisdiction", () => {
 
 describe("a Worker without a jurisdiction", () => {
   const local = useCluster({ entryPoint, onLog: () => {}, vars: { ...anywhere, ...timing } });
-  const reason = "made without a jurisdiction. Remove JURISDICTION";
+  const reason = "made without a jurisdiction. Remove TIMBERLINE_JURISDICTION";
 
   test("shows none, and refuses to serve with one, even if its first node is lost", async () => {
     expect(await new Timberline({ url: local.url }).cluster().status()).not.toHaveProperty("jurisdiction");
@@ -157,7 +159,11 @@ describe("a Worker without a jurisdiction", () => {
 });
 
 describe("a runtime without jurisdictions", () => {
-  const local = useCluster({ strict: false, nodes: 1, vars: { JURISDICTION: "eu", REGIONS: "weur" } });
+  const local = useCluster({
+    strict: false,
+    nodes: 1,
+    vars: { TIMBERLINE_JURISDICTION: "eu", TIMBERLINE_REGIONS: "weur" },
+  });
 
   test("runs a local cluster that has the variable", async () => {
     expect(await send(local, {}, "PUT /v1/logs/a")).toBe("201");

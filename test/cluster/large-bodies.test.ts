@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { useCluster } from "./local-cluster.ts";
 
 const body = Buffer.alloc(12_582_912, "a");
-const cluster = useCluster({ vars: { ADMIN_TOKEN: "secret" } });
+const cluster = useCluster({ vars: { TIMBERLINE_ADMIN_TOKEN: "secret" } });
 
 /** Sends all of a body before it reads the answer; gives the status of the answer. */
 function sendAll(method: string, path: string, isChunked: boolean, token = "secret"): Promise<number> {

@@ -4,7 +4,9 @@ import { shardsIn } from "../../src/client/wording/health.ts";
 import { regionHeader } from "../../src/tools/distance/protocol.ts";
 import { useCluster } from "./local-cluster.ts";
 
-const cluster = useCluster({ vars: { DISTANT: "on", LEADER_REGIONS: "wnam", FOLLOW_WRITERS: "off" } });
+const cluster = useCluster({
+  vars: { TIMBERLINE_DISTANT: "on", TIMBERLINE_LEADER_REGIONS: "wnam", TIMBERLINE_FOLLOW_WRITERS: "off" },
+});
 
 const clientIn = (region: string) =>
   new Timberline({ url: cluster.url, headers: () => ({ [regionHeader]: region }) });

@@ -76,7 +76,7 @@ describe("a session", () => {
 });
 
 test("with two shards, a session serves the logs of one, forks too, and the client reaches them all", async () => {
-  await using two = await startTimberline({ vars: { SHARDS: "2" } });
+  await using two = await startTimberline({ vars: { TIMBERLINE_SHARDS: "2" } });
   const client = new Timberline({ url: two.url });
   // `orders` and `copy` have slots of the first shard, and `source` has one of the second.
   for (const log of ["orders", "source"]) await client.log(log).create();

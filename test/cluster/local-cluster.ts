@@ -32,12 +32,12 @@ export class LocalCluster {
 
   /** The strict runtime under it. A restart forgets its usage, and the conditions that were set. */
   get platform(): Platform {
-    return new Platform(this.url, this.#options.vars?.ADMIN_TOKEN);
+    return new Platform(this.url, this.#options.vars?.TIMBERLINE_ADMIN_TOKEN);
   }
 
-  /** Only with the variable `DISTANT`. */
+  /** Only with the variable `TIMBERLINE_DISTANT`. */
   get distance(): Distance {
-    return new Distance(this.url, this.#options.vars?.ADMIN_TOKEN);
+    return new Distance(this.url, this.#options.vars?.TIMBERLINE_ADMIN_TOKEN);
   }
 
   get isRunning(): boolean {

@@ -4,9 +4,12 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { useCluster } from "./local-cluster.ts";
 
-const vars = { ADMIN_TOKEN: "an-administrator", JWT_SECRET: "a secret of a good length, for tests" };
-const local = useCluster({ nodes: 1, vars: { ...vars, MCP: "on", SHARDS: "2" } });
-const admin = () => new Timberline({ url: local.url, token: vars.ADMIN_TOKEN });
+const vars = {
+  TIMBERLINE_ADMIN_TOKEN: "an-administrator",
+  TIMBERLINE_JWT_SECRET: "a secret of a good length, for tests",
+};
+const local = useCluster({ nodes: 1, vars: { ...vars, TIMBERLINE_MCP: "on", TIMBERLINE_SHARDS: "2" } });
+const admin = () => new Timberline({ url: local.url, token: vars.TIMBERLINE_ADMIN_TOKEN });
 
 describe.each([
   ["auto", "2026-07-28"],
@@ -14,7 +17,11 @@ describe.each([
 ] as const)("the official client of MCP, in the mode %s,", (mode, version) => {
   /** A client whose token is for the logs below `prefix`. */
   async function connect(prefix: string, claims: object = {}) {
-    const token = await sign({ actions: ["read", "append"], prefix, ...claims }, vars.JWT_SECRET, "HS256");
+    const token = await sign(
+      { actions: ["read", "append"], prefix, ...claims },
+      vars.TIMBERLINE_JWT_SECRET,
+      "HS256",
+    );
     const requestInit = { headers: { Authorization: `Bearer ${token}` } };
     const client = new Client({ name: "test", version: "1" }, { versionNegotiation: { mode } });
     await client.connect(new StreamableHTTPClientTransport(new URL("/mcp", local.url), { requestInit }));

@@ -6,7 +6,9 @@ import { useCluster } from "./local-cluster.ts";
 const provider = new Provider();
 await provider.start();
 afterAll(() => provider.stop());
-const cluster = useCluster({ vars: { ADMIN_TOKEN: "t", JWKS_URL: provider.url, JWT_AUDIENCE: "log" } });
+const cluster = useCluster({
+  vars: { TIMBERLINE_ADMIN_TOKEN: "t", TIMBERLINE_JWKS_URL: provider.url, TIMBERLINE_JWT_AUDIENCE: "log" },
+});
 
 async function ask(token: string): Promise<number> {
   const headers = { Authorization: `Bearer ${token}` };

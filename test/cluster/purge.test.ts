@@ -7,11 +7,17 @@ import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, send } from "./requests.ts";
 
-/** A restart with another `CLUSTER` is a deployment. */
-const vars = { CLUSTER: "main", SHARDS: "2", ARCHIVE_AFTER_BYTES: "1000", ARCHIVE_SEGMENT_BYTES: "2000" };
+/** A restart with another `TIMBERLINE_CLUSTER` is a deployment. */
+const vars = {
+  TIMBERLINE_CLUSTER: "main",
+  TIMBERLINE_SHARDS: "2",
+  TIMBERLINE_ARCHIVE_AFTER_BYTES: "1000",
+  TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "2000",
+};
 const cluster = useCluster({ vars });
 
-const segments = (): readonly string[] => readdirSync(join(cluster.directory, "data/r2/ARCHIVE/blobs"));
+const segments = (): readonly string[] =>
+  readdirSync(join(cluster.directory, "data/r2/TIMBERLINE_ARCHIVE/blobs"));
 const textOf = (seq: number): string => `${seq}`.padEnd(1_000, ".");
 
 /** Writes a log, and waits until some of it is in the archive. */
@@ -39,7 +45,7 @@ test("`purge` erases an old cluster with a lost majority and its archive, and no
   for (const id of [2, 3])
     await fetch(`${url}/v1/local/nodes/${id}/abort?erase=true&shard=8`, { method: "POST" });
   await cluster.stop();
-  vars.CLUSTER = "main2";
+  vars.TIMBERLINE_CLUSTER = "main2";
   await cluster.start();
   expect(await send(url, "GET", "/v1/logs/a")).toMatchObject({ status: 404 });
   await fill();

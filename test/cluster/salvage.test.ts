@@ -73,9 +73,9 @@ test.each([
   ["a shard that is splitting", "4", "6"],
 ])("the runbook brings everything back after %s has lost two of its three nodes", async (_, shard, into) => {
   const vars: Record<string, string> = {
-    SHARDS: "4",
-    ARCHIVE_AFTER_BYTES: "40000",
-    ARCHIVE_SEGMENT_BYTES: "60000",
+    TIMBERLINE_SHARDS: "4",
+    TIMBERLINE_ARCHIVE_AFTER_BYTES: "40000",
+    TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "60000",
   };
   const entryPoint = fileURLToPath(new URL("../monitoring/worker/worker.ts", import.meta.url));
   const cluster = new LocalCluster({ vars, entryPoint });
@@ -87,7 +87,7 @@ test.each([
   const program = new Program(directory, { TIMBERLINE_URL: url });
   await fill(url);
   await expect
-    .poll(() => readdirSync(join(directory, "data/r2/ARCHIVE/blobs")).length)
+    .poll(() => readdirSync(join(directory, "data/r2/TIMBERLINE_ARCHIVE/blobs")).length)
     .toBeGreaterThanOrEqual(8);
   const before = await seen(url);
   expect(before.records.map(({ length }) => length)).toEqual([
@@ -111,7 +111,7 @@ test.each([
   });
   expect(salvage.stdout.match(/read as usual/g)).toHaveLength(3);
   await cluster.stop();
-  vars.CLUSTER = "second";
+  vars.TIMBERLINE_CLUSTER = "second";
   await cluster.start();
   expect(await program.run(...asInRunbook("restore", directory))).toMatchObject({ code: 0 });
 

@@ -8,7 +8,10 @@ const WHILE_MS = 2_500;
 
 const patience = { timeout: 60_000, interval: 100 };
 const logged: string[] = [];
-const cluster = useCluster({ vars: { SLEEP_AFTER_MS: "500" }, onLog: ({ message }) => logged.push(message) });
+const cluster = useCluster({
+  vars: { TIMBERLINE_SLEEP_AFTER_MS: "500" },
+  onLog: ({ message }) => logged.push(message),
+});
 
 beforeAll(() => createLog(cluster.url, "idle"));
 

@@ -6,10 +6,13 @@ import { shardsIn } from "../../src/client/wording/health.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 
-const vars = { ADMIN_TOKEN: "an-administrator", JWT_SECRET: "a secret of a good length, for tests" };
+const vars = {
+  TIMBERLINE_ADMIN_TOKEN: "an-administrator",
+  TIMBERLINE_JWT_SECRET: "a secret of a good length, for tests",
+};
 const local = useCluster({
   entryPoint: fileURLToPath(new URL("../monitoring/worker/worker.ts", import.meta.url)),
-  vars: { ...vars, ELECTION_TIMEOUT_MS: "4000", HEARTBEAT_MS: "200" },
+  vars: { ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: "4000", TIMBERLINE_HEARTBEAT_MS: "200" },
 });
 const names = Array.from({ length: 8 }, (_, at) => `log-${at}`);
 let client: Timberline;
@@ -17,9 +20,12 @@ let cluster: Cluster;
 let program: Program;
 
 beforeAll(async () => {
-  client = new Timberline({ url: local.url, token: vars.ADMIN_TOKEN });
+  client = new Timberline({ url: local.url, token: vars.TIMBERLINE_ADMIN_TOKEN });
   cluster = client.cluster();
-  program = new Program(local.directory, { TIMBERLINE_URL: local.url, TIMBERLINE_TOKEN: vars.ADMIN_TOKEN });
+  program = new Program(local.directory, {
+    TIMBERLINE_URL: local.url,
+    TIMBERLINE_TOKEN: vars.TIMBERLINE_ADMIN_TOKEN,
+  });
   for (const name of names) {
     await client.log(name).create();
     await client.log(name).append({ data: name });
@@ -27,7 +33,7 @@ beforeAll(async () => {
 });
 
 /** The status of an answer, and the name of its problem. `path` is below the shards of `main`. */
-async function send(method: string, path: string, token = vars.ADMIN_TOKEN): Promise<string> {
+async function send(method: string, path: string, token = vars.TIMBERLINE_ADMIN_TOKEN): Promise<string> {
   const headers = { Authorization: `Bearer ${token}` };
   const response = await fetch(`${local.url}/v1/cluster/shards/${path}`, { method, headers });
   const { type = "" } = JSON.parse((await response.text()) || "{}");
@@ -49,7 +55,7 @@ test("only an administrator of all logs may split or cancel, and only a shard th
     { actions: ["admin"], prefix: "acme/" },
   ];
   for (const claims of tokens) {
-    const token = await sign(claims, vars.JWT_SECRET, "HS256");
+    const token = await sign(claims, vars.TIMBERLINE_JWT_SECRET, "HS256");
     expect(await send("POST", "0/splits", token)).toBe("403 forbidden");
     expect(await send("DELETE", "0/splits/8", token)).toBe("403 forbidden");
   }

@@ -16,7 +16,7 @@ const env: NodeJS.ProcessEnv = {
   ...process.env,
   TIMBERLINE_TOKEN: "that of another cluster",
   XDG_CONFIG_HOME: directory,
-  JWT_SECRET: "a secret that others of this machine do not see",
+  TIMBERLINE_JWT_SECRET: "a secret that others of this machine do not see",
 };
 
 /** In a process group of its own, with all that it starts to run the cluster. */
@@ -164,8 +164,8 @@ describe("npm start", () => {
   });
 
   test.each([
-    ["SLEEP_AFTER_MS=abc", "SLEEP_AFTER_MS must be a whole number"],
-    ["CORS_ORIGINS=http://x/", "Write http://x"],
+    ["TIMBERLINE_SLEEP_AFTER_MS=abc", "TIMBERLINE_SLEEP_AFTER_MS must be a whole number"],
+    ["TIMBERLINE_CORS_ORIGINS=http://x/", "Write http://x"],
   ])("names what is wrong with --var %s", async (variable, message) => {
     const wrong = await failure("--data", join(directory, "wrong"), "--var", variable);
     expect(wrong).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
@@ -178,9 +178,9 @@ describe("npm start", () => {
       data,
       "--auth",
       "--var",
-      "CORS_ORIGINS=https://app.example",
+      "TIMBERLINE_CORS_ORIGINS=https://app.example",
       "--var",
-      "JWT_SECRET",
+      "TIMBERLINE_JWT_SECRET",
     );
     const token = await untilSaid(server, /^The admin token, kept in \S+: (\S+)$/m);
     const url = await untilSaid(server, /^Ready at (\S+),/m);
@@ -205,15 +205,15 @@ describe("npm start", () => {
     await terminate(again);
   });
 
-  test("says that it does not use an ADMIN_TOKEN of the environment", async () => {
-    env.ADMIN_TOKEN = "t";
+  test("says that it does not use an TIMBERLINE_ADMIN_TOKEN of the environment", async () => {
+    env.TIMBERLINE_ADMIN_TOKEN = "t";
     const { stderr } = await failure("--data", entry);
-    delete env.ADMIN_TOKEN;
-    expect(stderr).toMatch(/^ADMIN_TOKEN of the environment is not used\. Add --auth/);
+    delete env.TIMBERLINE_ADMIN_TOKEN;
+    expect(stderr).toMatch(/^TIMBERLINE_ADMIN_TOKEN of the environment is not used\. Add --auth/);
   });
 
-  test("--var TRACE=on prints what happens in consensus", async () => {
-    const server = start("--data", join(directory, "traced"), "--var", "TRACE=on");
+  test("--var TIMBERLINE_TRACE=on prints what happens in consensus", async () => {
+    const server = start("--data", join(directory, "traced"), "--var", "TIMBERLINE_TRACE=on");
     const line = await untilSaid(server, /(\{.*"kind":"role".*"to":"leader".*\})/);
     expect(JSON.parse(line)).toMatchObject({
       node: expect.stringMatching(/^main\/[123]$/),
@@ -226,11 +226,11 @@ describe("npm start", () => {
     "--port x",
     "--nodes 4",
     "--what",
-    "--var LOCAL=off",
+    "--var TIMBERLINE_LOCAL=off",
     "--var x",
-    "--auth --var ADMIN_TOKEN",
-    "--auth --var JWT_SECRET=s",
-    "--var JWT_SECRET",
+    "--auth --var TIMBERLINE_ADMIN_TOKEN",
+    "--auth --var TIMBERLINE_JWT_SECRET=s",
+    "--var TIMBERLINE_JWT_SECRET",
   ])("refuses %s", async (options) => {
     expect(await failure(...options.split(" "))).toMatchObject({
       code: 2,

@@ -5,7 +5,11 @@ import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { useCluster } from "./local-cluster.ts";
 
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), TENANT_QUOTA: "1" };
+const vars = {
+  TIMBERLINE_ADMIN_TOKEN: "admin",
+  TIMBERLINE_JWT_SECRET: "s".repeat(32),
+  TIMBERLINE_TENANT_QUOTA: "1",
+};
 const cluster = useCluster({ nodes: 1, vars });
 
 /** JSON makes 6 MB of it, more than the buffers of a connection take. */
@@ -38,7 +42,7 @@ test.each(["open", "closed"])(
   async (log) => {
     const token = await new SignJWT({ actions: ["read", "append", "admin"], prefix: log })
       .setProtectedHeader({ alg: "HS256" })
-      .sign(new TextEncoder().encode(vars.JWT_SECRET));
+      .sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET));
     const own = new Timberline({ url: cluster.url, token }).log(log);
     await own.create();
     await own.append({ data });

@@ -7,7 +7,9 @@ import { appendText, createLog, locations, send, statusOf } from "./requests.ts"
 const windowMs = 800;
 
 // A busy machine must not cause an election.
-const cluster = useCluster({ vars: { ELECTION_TIMEOUT_MS: "3000", WRITERS_WINDOW_MS: String(windowMs) } });
+const cluster = useCluster({
+  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: "3000", TIMBERLINE_WRITERS_WINDOW_MS: String(windowMs) },
+});
 
 beforeAll(() => createLog(cluster.url, "log"));
 

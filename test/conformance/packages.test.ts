@@ -15,19 +15,23 @@ import { Timberline } from "../../src/client/index.ts";
 import { bearer, crashLeader } from "../../src/tools/local/requests.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 
-const ADMIN_TOKEN = "an-admin-token";
-const JWT_SECRET = "a secret of a good length, for tests";
-const cluster = useCluster({ vars: { ADMIN_TOKEN, JWT_SECRET } });
+const TIMBERLINE_ADMIN_TOKEN = "an-admin-token";
+const TIMBERLINE_JWT_SECRET = "a secret of a good length, for tests";
+const cluster = useCluster({ vars: { TIMBERLINE_ADMIN_TOKEN, TIMBERLINE_JWT_SECRET } });
 
 const urlOf = (name: string) => `${cluster.url}/v1/stream/app/${name}`;
 const tokenFor = (...actions: readonly string[]) =>
-  sign({ actions, prefix: "app/", exp: Math.floor(Date.now() / 1_000) + 1_800 }, JWT_SECRET, "HS256");
+  sign(
+    { actions, prefix: "app/", exp: Math.floor(Date.now() / 1_000) + 1_800 },
+    TIMBERLINE_JWT_SECRET,
+    "HS256",
+  );
 const allowing = async (...actions: readonly string[]) => ({
   Authorization: `Bearer ${await tokenFor(...actions)}`,
 });
 
 /** The packages append without a producer. So the leader crashes only while no append is in flight. */
-const crash = () => crashLeader(cluster.url, bearer(ADMIN_TOKEN));
+const crash = () => crashLeader(cluster.url, bearer(TIMBERLINE_ADMIN_TOKEN));
 
 const words = Array.from({ length: 100 }, (_, at) => `wörd ${at}\n`);
 const [firstHalf, whole] = [words.slice(0, 50).join(""), words.join("")];
@@ -170,7 +174,7 @@ test("the client reads a stream of several pages to its end, but only one page w
 
 test("the client goes on at a snapshot's `streamOffset`, and is refused if it would miss trimmed records", async () => {
   const target = { url: urlOf("sum"), headers: await allowing("admin", "append", "read") };
-  const log = new Timberline({ url: cluster.url, token: ADMIN_TOKEN }).log("app/sum");
+  const log = new Timberline({ url: cluster.url, token: TIMBERLINE_ADMIN_TOKEN }).log("app/sum");
   await log.create({ contentType: "application/json" });
   await log.append([1, 2, 3, 4].map((json) => ({ json })));
   const start = async () => {

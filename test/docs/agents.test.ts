@@ -74,8 +74,12 @@ beforeAll(async () => {
   });
   runtime = await startRuntime({
     ...{ name: "agents", script: outputFiles[0]?.text ?? "", data: directory, port: 0 },
-    objects: { ASSISTANTS: "Assistant", NODES: "TimberlineNode", RUNNERS: "TimberlineRunner" },
-    vars: { LOCAL: "on", REGIONS: "weur", SHARDS: "2" },
+    objects: {
+      ASSISTANTS: "Assistant",
+      TIMBERLINE_NODES: "TimberlineNode",
+      TIMBERLINE_RUNNERS: "TimberlineRunner",
+    },
+    vars: { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "weur", TIMBERLINE_SHARDS: "2" },
     // The wrapper has no methods for RPC, so `entry` leaves the agent out of it.
     strict: false,
   });

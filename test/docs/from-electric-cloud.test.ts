@@ -11,7 +11,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { filesOf } from "./page.ts";
 
-const cluster = useCluster({ nodes: 1, vars: { SHARDS: "2" } });
+const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 const old = new DurableStreamTestServer({ port: 0 });
 const program = join(cluster.directory, "copy.mts");
 const loader = join(import.meta.dirname, "../examples/from-source.ts");

@@ -12,5 +12,5 @@ test.each(projects.map(({ name }) => name))("the project %s can be deployed", as
   const { stdout } = await run("npx", ["wrangler", "deploy", "--dry-run"], {
     cwd: `examples/projects/${name}`,
   });
-  expect(stdout).toContain("env.NODES (TimberlineNode)");
+  expect(stdout).toContain("env.TIMBERLINE_NODES (TimberlineNode)");
 });

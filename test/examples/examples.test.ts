@@ -43,7 +43,7 @@ test("an account: two processes take out what is there and no more, though the l
 
 test("a work queue on eight shards: the leader crashes during a job; a bad job is tried again, and put aside", async () => {
   const worker = "examples/projects/work-queue/worker.ts";
-  await using queue = await startTimberline({ worker, nodes: 1, vars: { SHARDS: "8" } });
+  await using queue = await startTimberline({ worker, nodes: 1, vars: { TIMBERLINE_SHARDS: "8" } });
   const calls: (readonly [key: unknown, job: unknown])[] = [];
   await using service = createServer(async ({ url, headers }, response) => {
     if (calls.push([headers["idempotency-key"], url]) === 2) await crashLeaderOf(queue.url, "jobs/shop", 8);

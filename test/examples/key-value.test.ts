@@ -8,7 +8,7 @@ import { crashLeaderOf } from "./crash.ts";
 const entryPoint = fileURLToPath(new URL("../../examples/projects/key-value/worker.ts", import.meta.url));
 /** With two shards, the commands and the snapshots of most of these stores have different leaders. */
 const shards = 2;
-const cluster = useCluster({ entryPoint, vars: { SHARDS: String(shards) } });
+const cluster = useCluster({ entryPoint, vars: { TIMBERLINE_SHARDS: String(shards) } });
 
 const crashLeader = (store: string) => crashLeaderOf(cluster.url, `${store}/commands`, shards);
 

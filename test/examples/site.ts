@@ -61,7 +61,7 @@ export class Site {
         fetch: (request, env, context) =>
           new URL(request.url).pathname.startsWith("/v1/")
             ? api.fetch(request, env, context)
-            : project.fetch(request, { ...env, LOCAL: "off" }, context),
+            : project.fetch(request, { ...env, TIMBERLINE_LOCAL: "off" }, context),
       };`;
     writeFileSync(path, text);
     return path;

@@ -25,7 +25,7 @@ async function start(): Promise<Miniflare> {
     ...{ host: "127.0.0.1", port: 0, cf: false, enableDevRegistry: false, telemetry: { enabled: false } },
     workers: [
       { config: { ...caller, env: { LOG: service } } },
-      { config: { ...timberline, env: { NODES: nodes, RUNNERS: runners }, exports } },
+      { config: { ...timberline, env: { TIMBERLINE_NODES: nodes, TIMBERLINE_RUNNERS: runners }, exports } },
     ],
   });
 }

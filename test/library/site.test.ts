@@ -8,7 +8,7 @@ import { useCluster } from "../cluster/local-cluster.ts";
 const entryPoint = fileURLToPath(new URL("worker/worker.ts", import.meta.url));
 const logged: string[] = [];
 const onLog = ({ message }: { readonly message: string }) => logged.push(message);
-const cluster = useCluster({ entryPoint, vars: { SLEEP_AFTER_MS: "0" }, onLog });
+const cluster = useCluster({ entryPoint, vars: { TIMBERLINE_SLEEP_AFTER_MS: "0" }, onLog });
 const ann = { Cookie: "user=ann" };
 
 const clientOf = (user: string) =>

@@ -4,7 +4,7 @@ import { Socket } from "../cluster/sockets.ts";
 
 const lines: string[] = [];
 const cluster = new LocalCluster({
-  vars: { LOG_REQUESTS: "1" },
+  vars: { TIMBERLINE_LOG_REQUESTS: "1" },
   onLog: ({ message }) => void lines.push(message),
 });
 

@@ -3,19 +3,19 @@ import { rankIn } from "../../src/node/tasks/placement.ts";
 import { optionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
 
 const vars = {
-  LOCAL: "on",
-  ELECTION_TIMEOUT_MS: "3000",
-  HEARTBEAT_MS: "500",
-  SLEEP_AFTER_MS: "10000",
-  LEADER_REGIONS: "",
-  FOLLOW_WRITERS: "on",
-  WRITERS_WINDOW_MS: "10000",
+  TIMBERLINE_LOCAL: "on",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "3000",
+  TIMBERLINE_HEARTBEAT_MS: "500",
+  TIMBERLINE_SLEEP_AFTER_MS: "10000",
+  TIMBERLINE_LEADER_REGIONS: "",
+  TIMBERLINE_FOLLOW_WRITERS: "on",
+  TIMBERLINE_WRITERS_WINDOW_MS: "10000",
 };
 
 it.each(testKnobs)("%s changes a local node, and no deployed one", (name) => {
-  const turned = { ELECTION_TIMEOUT_MS: "8000000", [name]: "1000000" };
-  const usual = optionsFrom({ ELECTION_TIMEOUT_MS: "8000000" });
-  expect(optionsFrom({ ...turned, LOCAL: "on" })).not.toEqual(usual);
+  const turned = { TIMBERLINE_ELECTION_TIMEOUT_MS: "8000000", [name]: "1000000" };
+  const usual = optionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "8000000" });
+  expect(optionsFrom({ ...turned, TIMBERLINE_LOCAL: "on" })).not.toEqual(usual);
   expect(optionsFrom(turned)).toEqual(usual);
 });
 
@@ -27,29 +27,29 @@ describe("the timing of a node", () => {
 
   it("has four heartbeats in an election timeout", () => {
     expect(optionsFrom({})).toMatchObject({ electionTimeoutMs: 2_000, heartbeatMs: 500 });
-    expect(optionsFrom({ ELECTION_TIMEOUT_MS: "6000" })).toMatchObject({ heartbeatMs: 1_500 });
+    expect(optionsFrom({ TIMBERLINE_ELECTION_TIMEOUT_MS: "6000" })).toMatchObject({ heartbeatMs: 1_500 });
   });
 
   it("0 keeps a cluster awake for ever", () => {
-    expect(optionsFrom({ ...vars, SLEEP_AFTER_MS: "0" })).toMatchObject({ sleepAfterMs: 0 });
+    expect(optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: "0" })).toMatchObject({ sleepAfterMs: 0 });
   });
 
   it.each(["", "0", "-5", "1.5", "soon", "1e999"])(
     "is refused where it is no number of milliseconds: %j",
     (value) => {
-      expect(() => optionsFrom({ ...vars, ELECTION_TIMEOUT_MS: value, HEARTBEAT_MS: "1" })).toThrow(
-        RangeError,
-      );
-      expect(() => optionsFrom({ ...vars, HEARTBEAT_MS: value })).toThrow(RangeError);
+      expect(() =>
+        optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: value, TIMBERLINE_HEARTBEAT_MS: "1" }),
+      ).toThrow(RangeError);
+      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(RangeError);
     },
   );
 
   it.each(["", "-5", "1.5", "soon", "1e999"])("so is an idle time: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, SLEEP_AFTER_MS: value })).toThrow(RangeError);
+    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(RangeError);
   });
 
   it("is refused where a heartbeat could come too late", () => {
-    expect(() => optionsFrom({ ...vars, ELECTION_TIMEOUT_MS: "900" })).toThrow("at least twice");
+    expect(() => optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: "900" })).toThrow("at least twice");
   });
 });
 
@@ -59,7 +59,7 @@ describe("the regions where a leader is wanted", () => {
     ["weur", ["weur"]],
     [" weur, enam,", ["weur", "enam"]],
   ])("are listed by commas: %j", (value, leaderRegions) => {
-    expect(optionsFrom({ ...vars, LEADER_REGIONS: value })).toMatchObject({ leaderRegions });
+    expect(optionsFrom({ ...vars, TIMBERLINE_LEADER_REGIONS: value })).toMatchObject({ leaderRegions });
   });
 
   it("rank a node by its own, all others last", () => {
@@ -73,17 +73,19 @@ describe("following the writers", () => {
   it("is on or off, and counts in windows of the length given", () => {
     const writers = { windowMs: 10_000, coolDownMs: 120_000 };
     expect(optionsFrom(vars)).toMatchObject({ followWriters: true, writers });
-    expect(optionsFrom({ ...vars, FOLLOW_WRITERS: "off" })).toMatchObject({ followWriters: false });
+    expect(optionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: "off" })).toMatchObject({
+      followWriters: false,
+    });
   });
 
   it.each(["", "yes", "ON"])("is refused where it is neither: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, FOLLOW_WRITERS: value })).toThrow('must be "on" or "off"');
+    expect(() => optionsFrom({ ...vars, TIMBERLINE_FOLLOW_WRITERS: value })).toThrow('must be "on" or "off"');
   });
 });
 
 describe("the plan", () => {
   it("paid: a node fills its object, and shards split by themselves", () => {
-    expect(optionsFrom({ PLAN: "paid", SHARDS: "16" })).toMatchObject({
+    expect(optionsFrom({ TIMBERLINE_PLAN: "paid", TIMBERLINE_SHARDS: "16" })).toMatchObject({
       storageBytesMax: 10e9,
       split: { shardsMax: 16, writesPerSecond: 300, afterMs: 180_000 },
     });
@@ -91,27 +93,29 @@ describe("the plan", () => {
 
   it.each([
     [{}, 1e9],
-    [{ REGIONS: "wnam,enam,weur,eeur,apac" }, 1e9],
-    [{ REGIONS: "wnam,enam,weur,eeur,apac", SHARDS: "4" }, 250e6],
-    [{ SHARDS: "2" }, 833_333_333],
+    [{ TIMBERLINE_REGIONS: "wnam,enam,weur,eeur,apac" }, 1e9],
+    [{ TIMBERLINE_REGIONS: "wnam,enam,weur,eeur,apac", TIMBERLINE_SHARDS: "4" }, 250e6],
+    [{ TIMBERLINE_SHARDS: "2" }, 833_333_333],
   ])("free: the nodes of %j fit the account, and no shard splits by itself", (given, storageBytesMax) => {
     expect(optionsFrom(given)).toMatchObject({ storageBytesMax, split: { shardsMax: 1 } });
   });
 
   it("limits a local node too, however large the disk is", () => {
-    expect(optionsFrom({ LOCAL: "on", STORAGE_MAX_BYTES: "50000000000" }).storageBytesMax).toBe(1e9);
+    expect(
+      optionsFrom({ TIMBERLINE_LOCAL: "on", TIMBERLINE_STORAGE_MAX_BYTES: "50000000000" }).storageBytesMax,
+    ).toBe(1e9);
   });
 
-  it.each(["", "Paid", "pro"])("is refused if it is neither: %j", (PLAN) => {
-    expect(() => optionsFrom({ PLAN })).toThrow('PLAN must be "free" or "paid"');
+  it.each(["", "Paid", "pro"])("is refused if it is neither: %j", (TIMBERLINE_PLAN) => {
+    expect(() => optionsFrom({ TIMBERLINE_PLAN })).toThrow('TIMBERLINE_PLAN must be "free" or "paid"');
   });
 });
 
 it.each([
-  [{ PLAN: "paid" }, true],
-  [{ PLAN: "free" }, false],
-  [{ PLAN: "paid", LOCAL: "on" }, false],
-  [{ PLAN: "paid", LOCAL: "on", DISTANT: "on" }, true],
+  [{ TIMBERLINE_PLAN: "paid" }, true],
+  [{ TIMBERLINE_PLAN: "free" }, false],
+  [{ TIMBERLINE_PLAN: "paid", TIMBERLINE_LOCAL: "on" }, false],
+  [{ TIMBERLINE_PLAN: "paid", TIMBERLINE_LOCAL: "on", TIMBERLINE_DISTANT: "on" }, true],
 ])("reads write only where that saves time, and can't use up the rows of a day: %o", (vars, writes) => {
   expect(optionsFrom(vars).writesForReads).toBe(writes);
 });

@@ -94,7 +94,7 @@ describe("the project that timberline init makes", () => {
   test("can be deployed under the name of its directory", async () => {
     expect(readFileSync(join(cwd, "wrangler.toml"), "utf8")).toContain('name = "my-log"\n');
     const { stdout } = await run("npm", ["run", "deploy", "--", "--dry-run"], { cwd });
-    expect(stdout).toContain("env.RUNNERS (TimberlineRunner)");
+    expect(stdout).toContain("env.TIMBERLINE_RUNNERS (TimberlineRunner)");
   });
 
   test("has a cluster for tests, which lets the program end", async () => {

@@ -12,8 +12,8 @@ const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0
 function failing(...errors: Error[]): Harness {
   const fetch = () => Promise.reject(errors.length > 1 ? errors.shift() : errors[0]);
   const objects = { idFromName: String, get: () => ({ fetch }) } as unknown as DurableObjectNamespace;
-  const api = new Harness({ LOCAL: "on", RUNNERS: objects });
-  Object.assign(api.nodes, objectNodes({ NODES: objects }));
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_RUNNERS: objects });
+  Object.assign(api.nodes, objectNodes({ TIMBERLINE_NODES: objects }));
   return api;
 }
 

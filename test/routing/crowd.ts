@@ -74,7 +74,7 @@ export interface Crowd {
 export async function readsOfCrowd({ readers, records, protocol, isCached }: Crowd): Promise<number> {
   const nodes = new WaitingNodes();
   const world = { nodes: () => nodes, now: () => nodes.clock, random: () => 0.5, sleep: async () => {} };
-  const env = { LOCAL: "on" };
+  const env = { TIMBERLINE_LOCAL: "on" };
   const [app, execution] = [createWholeApp(createApi(world)), withCache(world, env)];
   const send = async (path: string, init?: RequestInit) =>
     app.fetch(new Request(`http://localhost/v1/${path}`, init), env, execution);

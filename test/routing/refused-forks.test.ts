@@ -22,7 +22,7 @@ const alias = () => aliasOf(name, nodes.fleet.host("main/1").storage.view(everyt
 /** Forks a log of another shard as a tenant, and says in one word what came of it. */
 async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {}): Promise<string> {
   const { world } = nodes;
-  const env = { LOCAL: "on" } as Env;
+  const env = { TIMBERLINE_LOCAL: "on" } as Env;
   const header = { tenant: "log-", limits: { ...noLimits, ...limits } };
   const call = {
     env,

@@ -105,7 +105,7 @@ describe("an append goes", () => {
   });
 
   test("to no lost node from an isolate that knows no leader", async () => {
-    const five = new Harness({ LOCAL: "on", REGIONS: "wnam,enam,weur,eeur,apac" });
+    const five = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam,enam,weur,eeur,apac" });
     await five.send("PUT", "/v1/logs/a");
     const isolate = five.sibling();
     five.nodes.leaders.set("main", 4);

@@ -9,7 +9,7 @@ const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 // Of two shards, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
 let api: Streams;
 beforeEach(async () => {
-  api = new Streams({ LOCAL: "on", SHARDS: "2" });
+  api = new Streams({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
   await api.put("orders", plain);
   await api.put("source", plain, "first");
   await fork("copy");
@@ -66,7 +66,9 @@ describe("a session", () => {
 
   test("does not show a tenant where the logs of others are", async () => {
     const secret = "a secret of a good length, for tests";
-    const guarded = Object.assign(new Streams({ JWT_SECRET: secret, SHARDS: "2" }), { nodes: api.nodes });
+    const guarded = Object.assign(new Streams({ TIMBERLINE_JWT_SECRET: secret, TIMBERLINE_SHARDS: "2" }), {
+      nodes: api.nodes,
+    });
     const token = await sign({ actions: ["read"], prefix: "s", exp: Date.now() / 1_000 + 60 }, secret);
     const headers = { ...upgrade, Authorization: `Bearer ${token}` };
     expect((await opened("/v1/sessions?log=copy", headers, guarded))?.shard).toBe("main");

@@ -7,7 +7,7 @@ import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
 import { Harness, problem, type Vars } from "../worker/api/harness.ts";
 
-const eight: Vars = { LOCAL: "on", SHARDS: "8" };
+const eight: Vars = { TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "8" };
 
 /** The shard of `main` that has the slot of a name. */
 const homeOf = (name: string): string => shardNameAt("main", slotOf(name) - (slotOf(name) % (SLOTS / 8)));
@@ -81,11 +81,14 @@ test.each([
   ["8", "16"],
   ["1", "8"],
 ])(
-  "a cluster that was made with SHARDS=%s keeps its shards and logs under SHARDS=%s",
+  "a cluster that was made with TIMBERLINE_SHARDS=%s keeps its shards and logs under TIMBERLINE_SHARDS=%s",
   async (first, later) => {
-    const before = new Harness({ LOCAL: "on", SHARDS: first });
+    const before = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: first });
     for (const name of names) await put(before, name);
-    const after = () => Object.assign(new Harness({ LOCAL: "on", SHARDS: later }), { nodes: before.nodes });
+    const after = () =>
+      Object.assign(new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: later }), {
+        nodes: before.nodes,
+      });
     for (const name of names) expect((await put(after(), name)).status).toBe(200);
     expect((await after().send("GET", "/v1/logs")).json.logs).toHaveLength(8);
     await after().bootstrap();
@@ -93,8 +96,8 @@ test.each([
   },
 );
 
-test("a wrong SHARDS is refused, and makes nothing", async () => {
-  const api = new Harness({ LOCAL: "on", SHARDS: "3" });
+test("a wrong TIMBERLINE_SHARDS is refused, and makes nothing", async () => {
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "3" });
   expect(await put(api, "a")).toMatchObject({ json: { type: "/problems/misconfigured" } });
   expect(api.nodes.touched.size).toBe(0);
 });

@@ -28,7 +28,7 @@ export class TestCluster {
   readonly members: readonly NodeAddress[];
   readonly nodes: DurableObjectNamespace;
 
-  constructor(size: number, nodes: DurableObjectNamespace = env.NODES) {
+  constructor(size: number, nodes: DurableObjectNamespace = env.TIMBERLINE_NODES) {
     made += 1;
     this.name = `cluster-${made}`;
     this.nodes = nodes;

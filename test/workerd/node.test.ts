@@ -44,8 +44,8 @@ describe("a node that belongs to no cluster", () => {
   it("is set up twice with the same identity", async () => {
     const cluster = new TestCluster(1);
     const identity = bootstrapIdentity(cluster.name, 1, ["weur"]);
-    expect(await prepareNode(env.NODES, cluster.member(1), identity)).toBe(true);
-    expect(await prepareNode(env.NODES, cluster.member(1), identity)).toBe(true);
+    expect(await prepareNode(env.TIMBERLINE_NODES, cluster.member(1), identity)).toBe(true);
+    expect(await prepareNode(env.TIMBERLINE_NODES, cluster.member(1), identity)).toBe(true);
     expect(await cluster.status(1)).toMatchObject({ identity });
   });
 
@@ -137,7 +137,7 @@ describe("an object that dies in mid-request", () => {
     for (let seq = 0; seq < 5; seq++) {
       const leader = await cluster.leader();
       const asked = orLost(cluster.ask(leader, appendOf("a", `record ${seq}`, producer(seq))));
-      await abortNode(env.NODES, cluster.member(leader));
+      await abortNode(env.TIMBERLINE_NODES, cluster.member(leader));
       await asked;
       expect(await cluster.append("a", `record ${seq}`, producer(seq))).toMatchObject({
         start: seq,

@@ -28,16 +28,16 @@ const address = (shard: string, id: number) => ({ shard, id, region: "" });
 
 /** A node that was set up, and that no other node names. */
 const setUp = (shard: string, id: number) =>
-  prepareNode(env.NODES, address(shard, id), bootstrapIdentity(shard, id, ["weur"]));
+  prepareNode(env.TIMBERLINE_NODES, address(shard, id), bootstrapIdentity(shard, id, ["weur"]));
 
 /** The nodes, with `before` ahead of each erasure. If that throws, the call is lost. */
 const hooked = (before: (name: string) => unknown) =>
   ({
-    idFromName: (name: string) => env.NODES.idFromName(name),
+    idFromName: (name: string) => env.TIMBERLINE_NODES.idFromName(name),
     get: (id: DurableObjectId) => ({
       async fetch(url: string, init: RequestInit) {
         if (url.endsWith(paths.erase)) await before(id.name ?? "");
-        return env.NODES.get(id).fetch(url, init);
+        return env.TIMBERLINE_NODES.get(id).fetch(url, init);
       },
     }),
   }) as unknown as DurableObjectNamespace;
@@ -55,13 +55,13 @@ it("erases a cluster that is at work, with the shard that it splits off and its 
   await cluster.append("a", "x", { id: "p", epoch: 0, seq: 0 });
   await cluster.ask(await cluster.leader(), { kind: "split" });
   await vi.waitFor(
-    async () => expect(await nodeStatus(env.NODES, address(`${name}~8`, 1))).not.toBeNull(),
+    async () => expect(await nodeStatus(env.TIMBERLINE_NODES, address(`${name}~8`, 1))).not.toBeNull(),
     30_000,
   );
 
   expect(await purge(name)).toMatchObject({ shards: ["0", "8"] });
   const objects = [name, `${name}~8`].flatMap((shard) => [0, 1, 2, 3].map((id) => `${shard}/${id}`));
-  for (const stub of objects.map((one) => env.NODES.getByName(one))) {
+  for (const stub of objects.map((one) => env.TIMBERLINE_NODES.getByName(one))) {
     const left = await runInDurableObject(stub, async (_, { storage }) => ({
       alarm: await storage.getAlarm(),
       keys: (await storage.list()).size,
@@ -73,10 +73,10 @@ it("erases a cluster that is at work, with the shard that it splits off and its 
 
 it("goes on after a failure, with nodes that only erased ones have led to", async () => {
   for (const id of [7, 14, 21]) await setUp("far", id);
-  expect(await purge("far", { NODES: losing("far/21") })).toMatchObject(incomplete);
+  expect(await purge("far", { TIMBERLINE_NODES: losing("far/21") })).toMatchObject(incomplete);
   expect(await purge("far")).toMatchObject({ shards: ["0"] });
-  expect(await nodeStatus(env.NODES, address("far", 21))).toBeNull();
-  expect(await askBootstrapRecord(env.NODES, address("far", 0), null)).toBeNull();
+  expect(await nodeStatus(env.TIMBERLINE_NODES, address("far", 21))).toBeNull();
+  expect(await askBootstrapRecord(env.TIMBERLINE_NODES, address("far", 0), null)).toBeNull();
 });
 
 it("keeps the nodes that name a shard with an unusual name until that shard is erased", async () => {
@@ -89,18 +89,18 @@ it("keeps the nodes that name a shard with an unusual name until that shard is e
   await cluster.ask(1, { kind: "split", cancel: 0x8000 });
   await vi.waitFor(async () => {
     await cluster.ask(1, { kind: "split" });
-    expect(await nodeStatus(env.NODES, address(`${name}~8001`, 1))).not.toBeNull();
+    expect(await nodeStatus(env.TIMBERLINE_NODES, address(`${name}~8001`, 1))).not.toBeNull();
   }, 30_000);
-  expect(await purge(name, { NODES: losing(`${name}~8001/1`) })).toMatchObject(incomplete);
+  expect(await purge(name, { TIMBERLINE_NODES: losing(`${name}~8001/1`) })).toMatchObject(incomplete);
   expect(await purge(name)).toMatchObject({ shards: expect.arrayContaining(["0", "8001"]) });
 });
 
 it("erases a node whose identity is unreadable", async () => {
   for (const id of [1, 2]) await setUp("damaged", id);
   const inside = <T>(body: (sql: SqlStorage) => T) =>
-    runInDurableObject(env.NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
+    runInDurableObject(env.TIMBERLINE_NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
   await inside((sql) => void sql.exec("UPDATE node SET identity = '{'"));
-  await abortNode(env.NODES, address("damaged", 1));
+  await abortNode(env.TIMBERLINE_NODES, address("damaged", 1));
   expect(await purge("damaged")).toMatchObject({ shards: ["0"] });
   expect(
     await inside((sql) => sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'node'").toArray()),
@@ -110,9 +110,9 @@ it("erases a node whose identity is unreadable", async () => {
 it("erases the nodes that a leader sets up meanwhile", async () => {
   await setUp("busy", 1);
   let isLate = true;
-  const NODES = hooked(async () => {
+  const TIMBERLINE_NODES = hooked(async () => {
     if (isLate) await Promise.all([setUp("busy", 4), setUp("busy~c", 1)]);
     isLate = false;
   });
-  expect(await purge("busy", { NODES })).toEqual({ shards: ["0", "c"], nodes: 3, segments: 0 });
+  expect(await purge("busy", { TIMBERLINE_NODES })).toEqual({ shards: ["0", "c"], nodes: 3, segments: 0 });
 });

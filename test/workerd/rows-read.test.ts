@@ -29,7 +29,7 @@ class Metered {
   #now = 1_000_000;
 
   constructor(disk: DurableObjectStorage, options: Partial<NodeOptions> = {}) {
-    this.#options = { ...optionsFrom({ PLAN: "paid" }), ...options };
+    this.#options = { ...optionsFrom({ TIMBERLINE_PLAN: "paid" }), ...options };
     this.#disk = disk;
     const exec = disk.sql.exec.bind(disk.sql);
     disk.sql.exec = (query, ...bindings) => {

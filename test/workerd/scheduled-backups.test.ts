@@ -12,7 +12,7 @@ import worker from "../../src/worker.ts";
 
 const night = Date.UTC(2099, 0, 1, 3);
 const dayMs = 86_400_000;
-const bucket = env.BACKUPS as R2Bucket;
+const bucket = env.TIMBERLINE_BACKUPS as R2Bucket;
 
 const fire = (at: number, vars: Partial<Env> = {}): Promise<void> =>
   worker.scheduled(createScheduledController({ scheduledTime: new Date(at) }), { ...env, ...vars });
@@ -45,7 +45,7 @@ it("a cron trigger backs up the cluster as a whole", async () => {
 });
 
 it("a backup has all shards, and the name of its cluster", async () => {
-  const vars = { CLUSTER: "second", REGIONS: "weur", SHARDS: "2" };
+  const vars = { TIMBERLINE_CLUSTER: "second", TIMBERLINE_REGIONS: "weur", TIMBERLINE_SHARDS: "2" };
   // Each shard has one of these logs.
   expect(["south", "north"].map((name) => slotOf(name) >> 15)).toEqual([0, 1]);
   for (const name of ["south", "north"]) {
@@ -58,7 +58,7 @@ it("a backup has all shards, and the name of its cluster", async () => {
 
 it("the newest backups stay, and whatever else is in the bucket", async () => {
   await bucket.put("main/notes.txt", "mine");
-  for (const day of [1, 2, 3]) await fire(night + day * dayMs, { BACKUPS_KEEP: "2" });
+  for (const day of [1, 2, 3]) await fire(night + day * dayMs, { TIMBERLINE_BACKUPS_KEEP: "2" });
   const newest = [2, 3].map((day) => keyOf("main", night + day * dayMs));
   expect((await keys()).filter((key) => key.startsWith("main/"))).toEqual([...newest, "main/notes.txt"]);
 });
@@ -72,15 +72,18 @@ it("a cluster that can't be backed up keeps its backups", async () => {
     delete: (names: string[]) => bucket.delete(names),
   };
   const before = await keys();
-  const fired = fire(night + 9 * dayMs, { BACKUPS: failing as unknown as R2Bucket, BACKUPS_KEEP: "1" });
+  const fired = fire(night + 9 * dayMs, {
+    TIMBERLINE_BACKUPS: failing as unknown as R2Bucket,
+    TIMBERLINE_BACKUPS_KEEP: "1",
+  });
   await expect(fired).rejects.toThrow("the bucket is out of reach");
   expect(abort).toHaveBeenCalledOnce();
   expect(await keys()).toEqual(before);
 });
 
 it.each([
-  ["without a bucket", { BACKUPS: undefined }, "bind one as BACKUPS"],
-  ["with a number that makes no sense", { BACKUPS_KEEP: "none" }, "a whole number from 1 to 900"],
+  ["without a bucket", { TIMBERLINE_BACKUPS: undefined }, "bind one as TIMBERLINE_BACKUPS"],
+  ["with a number that makes no sense", { TIMBERLINE_BACKUPS_KEEP: "none" }, "a whole number from 1 to 900"],
 ])("%s it fails, and says why", async (_, vars, reason) => {
   await expect(fire(night, vars as Partial<Env>)).rejects.toThrow(reason);
 });

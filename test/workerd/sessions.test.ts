@@ -15,7 +15,7 @@ function ask(path: string, bearer: string | null, init: RequestInit = {}): Promi
   const headers = new Headers(init.headers);
   if (bearer !== null) headers.set("Authorization", `Bearer ${bearer}`);
   const request = new Request(`https://timberline.localhost${path}`, { ...init, headers });
-  return Promise.resolve(worker.fetch(request, { ...env, JWT_SECRET: secret }));
+  return Promise.resolve(worker.fetch(request, { ...env, TIMBERLINE_JWT_SECRET: secret }));
 }
 
 async function open(path: string, bearer: string | null): Promise<Client | number> {

@@ -15,7 +15,7 @@ const producer = (seq: number) => ({ id: "writer", epoch: 0, seq });
 const upTo = (count: number) => Array.from({ length: count }, (_, seq) => `record ${seq}`);
 
 /** A cluster with a log "a", its leader, and a follower. */
-async function started(nodes = env.NODES as DurableObjectNamespace) {
+async function started(nodes = env.TIMBERLINE_NODES as DurableObjectNamespace) {
   const cluster = await new TestCluster(3, nodes).bootstrap();
   await cluster.create("a");
   const leader = await cluster.leader();
@@ -49,7 +49,7 @@ describe("a live reader outlives the memory of its object", () => {
     expect([await sockets(cluster, leader), await sockets(cluster, follower)]).toEqual([1, 1]);
   });
 
-  it("but not a change of CLUSTER: its client must not write where nobody reads", async () => {
+  it("but not a change of TIMBERLINE_CLUSTER: its client must not write where nobody reads", async () => {
     const { cluster, follower } = await started();
     const client = await Client.open(cluster, follower, { cluster: "earlier" });
     await client.until("welcome");

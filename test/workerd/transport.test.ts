@@ -104,10 +104,10 @@ describe("an error of the platform", () => {
 
   it("comes from an object that was reset, and a new link reaches it", async () => {
     const member = new TestCluster(1).member(1);
-    const [before, after] = [linkOf(env.NODES, member), linkOf(env.NODES, member)];
+    const [before, after] = [linkOf(env.TIMBERLINE_NODES, member), linkOf(env.TIMBERLINE_NODES, member)];
     const served = { answer: { reason: "no-such-cluster" } };
     expect(await askNode(before, request, options)).toMatchObject(served);
-    await abortNode(env.NODES, member);
+    await abortNode(env.TIMBERLINE_NODES, member);
     await expect(askNode(before, request, options)).rejects.toMatchObject({ refusal: null, linkBroke: true });
     expect(await askNode(after, request, options)).toMatchObject(served);
   });
@@ -115,17 +115,17 @@ describe("an error of the platform", () => {
 
 it("a node that is erased in a crash has neither an identity nor an alarm", async () => {
   const member = (await new TestCluster(1).bootstrap()).member(1);
-  await abortNode(env.NODES, member);
-  expect(await nodeStatus(env.NODES, member)).not.toBeNull();
-  await abortNode(env.NODES, member, true);
-  expect(await nodeStatus(env.NODES, member)).toBeNull();
-  const { stub } = linkOf(env.NODES, member);
+  await abortNode(env.TIMBERLINE_NODES, member);
+  expect(await nodeStatus(env.TIMBERLINE_NODES, member)).not.toBeNull();
+  await abortNode(env.TIMBERLINE_NODES, member, true);
+  expect(await nodeStatus(env.TIMBERLINE_NODES, member)).toBeNull();
+  const { stub } = linkOf(env.TIMBERLINE_NODES, member);
   expect(await runInDurableObject(stub, (_, { storage }) => storage.getAlarm())).toBeNull();
 });
 
 it("a node that does not know a request of a later version is told apart: nothing happened", async () => {
   const later = { kind: "command", command: { kind: "later", name: "a" } } as unknown as NodeRequest;
-  const link = linkOf(env.NODES, new TestCluster(1).member(1));
+  const link = linkOf(env.TIMBERLINE_NODES, new TestCluster(1).member(1));
   expect(await askNode(link, later, options)).toMatchObject({
     answer: { kind: "failure", reason: "upgrade-in-progress" },
   });

@@ -40,14 +40,14 @@ class Fragile extends Node {
 /** A node that falls asleep soon, as do its peers. */
 class Drowsy extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly DROWSY: DurableObjectNamespace }) {
-    super(ctx, { ...env, NODES: env.DROWSY, SLEEP_AFTER_MS: "300" });
+    super(ctx, { ...env, TIMBERLINE_NODES: env.DROWSY, TIMBERLINE_SLEEP_AFTER_MS: "300" });
   }
 }
 
 /** A node that has no patience with slow live readers, and almost no time for tenants. */
 class Hasty extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly HASTY: DurableObjectNamespace }) {
-    super(ctx, { ...env, NODES: env.HASTY, TENANT_QUOTA: "0.000001" });
+    super(ctx, { ...env, TIMBERLINE_NODES: env.HASTY, TIMBERLINE_TENANT_QUOTA: "0.000001" });
   }
 
   protected override fanOutOptions(): FanOutOptions {

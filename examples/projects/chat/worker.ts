@@ -13,7 +13,7 @@ export { TimberlineNode, TimberlineRunner } from "timberline";
 interface Env {
   readonly ASSETS: Fetcher;
   /** "on" on your own machine, where each password is right. */
-  readonly LOCAL?: string;
+  readonly TIMBERLINE_LOCAL?: string;
   readonly PASSWORD?: string;
   readonly AGENT_PASSWORD?: string;
 }
@@ -24,7 +24,7 @@ const app = new Hono<{ Bindings: Env }>();
 /** People choose a name, and share a password. Replace it by the login of your site. */
 async function mayEnter(name: string, password: string, env: Env): Promise<boolean> {
   const expected = name === "agent" ? env.AGENT_PASSWORD : env.PASSWORD;
-  return env.LOCAL === "on" || (!!expected && timingSafeEqual(password, expected));
+  return env.TIMBERLINE_LOCAL === "on" || (!!expected && timingSafeEqual(password, expected));
 }
 app.use(basicAuth({ verifyUser: (name, password, c) => mayEnter(name, password, c.env) }));
 

@@ -12,7 +12,7 @@ const app = new Hono();
 
 // Put your own login here. `npm start` needs no token.
 app.use("/store/*", (c: Context, next) =>
-  c.env.LOCAL === "on" ? next() : bearerAuth({ token: c.env.ADMIN_TOKEN })(c, next),
+  c.env.TIMBERLINE_LOCAL === "on" ? next() : bearerAuth({ token: c.env.TIMBERLINE_ADMIN_TOKEN })(c, next),
 );
 
 // A value is a part of a record, which has at most 1 MiB. In JSON a byte can become six.

@@ -15,7 +15,7 @@ interface Env {
   readonly ASSETS: Fetcher;
   readonly WRITERS: DurableObjectNamespace<Writer>;
   /** "on" on your own machine, where you need no password. */
-  readonly LOCAL?: string;
+  readonly TIMBERLINE_LOCAL?: string;
   readonly PASSWORD?: string;
 }
 
@@ -26,7 +26,7 @@ const app = new Hono<{ Bindings: Env }>();
 const login = basicAuth({
   verifyUser: (_, password, { env }) => !!env.PASSWORD && timingSafeEqual(password, env.PASSWORD),
 });
-app.use((c, next) => (c.env.LOCAL === "on" ? next() : login(c, next)));
+app.use((c, next) => (c.env.TIMBERLINE_LOCAL === "on" ? next() : login(c, next)));
 
 /** The name has the user in it, so a guessed id reaches nobody else's chat. The hash makes any user fit into a log's name. */
 async function chatOf(c: Context): Promise<string> {

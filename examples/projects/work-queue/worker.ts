@@ -23,7 +23,7 @@ const app = new Hono();
 
 // Put your own login here. `npm start` needs no token.
 app.use("/jobs/*", (c: Context, next) =>
-  c.env.LOCAL === "on" ? next() : bearerAuth({ token: c.env.ADMIN_TOKEN })(c, next),
+  c.env.TIMBERLINE_LOCAL === "on" ? next() : bearerAuth({ token: c.env.TIMBERLINE_ADMIN_TOKEN })(c, next),
 );
 
 app.post("/jobs/:queue{[a-z0-9]+}", async (c) => {

@@ -17,7 +17,7 @@ const CONNECTIONS = 64;
 export async function printShards(counts: readonly string[], seconds: number): Promise<void> {
   const rows = [];
   for (const shards of counts) {
-    const options = { vars: { SHARDS: shards } };
+    const options = { vars: { TIMBERLINE_SHARDS: shards } };
     rows.push({
       shards,
       ...(await withTimberline(storageDirectory(false), options, (cluster) => measure(cluster, seconds))),

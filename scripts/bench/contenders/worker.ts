@@ -9,7 +9,7 @@ export async function startWorker(file: string, className: string, data: string)
     name: "bench",
     strict: false,
     script: await bundleWorker(fileURLToPath(new URL(`../worker/${file}`, import.meta.url))),
-    objects: { NODES: className },
+    objects: { TIMBERLINE_NODES: className },
     vars: {},
     data,
     port: 0,

@@ -44,13 +44,13 @@ export function withDistantCluster(
 ): Promise<void> {
   const { regions, shards, worker } = setup;
   const vars = {
-    DISTANT: "on",
-    REGIONS: regions.join(),
-    SHARDS: String(shards),
-    FOLLOW_WRITERS: "off",
+    TIMBERLINE_DISTANT: "on",
+    TIMBERLINE_REGIONS: regions.join(),
+    TIMBERLINE_SHARDS: String(shards),
+    TIMBERLINE_FOLLOW_WRITERS: "off",
     ...worker?.vars,
   };
-  const output = logs ? { vars: { ...vars, TRACE: "on" } } : { vars, onLog: () => undefined };
+  const output = logs ? { vars: { ...vars, TIMBERLINE_TRACE: "on" } } : { vars, onLog: () => undefined };
   return withDirectory(storageDirectory(false), (data) =>
     withCluster({ data, nodes: regions.length, port: 0, strict: false, ...worker, ...output }, ({ url }) => {
       const admin = new Timberline({ url }).cluster();

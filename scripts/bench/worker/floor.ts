@@ -1,7 +1,7 @@
 import { DurableObject } from "cloudflare:workers";
 
 interface Env {
-  readonly NODES: DurableObjectNamespace<Floor>;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace<Floor>;
 }
 
 /** The cost that every object has: it answers, and does nothing else. */
@@ -13,5 +13,6 @@ export class Floor extends DurableObject {
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default {
-  fetch: (request: Request, env: Env): Promise<Response> => env.NODES.getByName("floor").fetch(request),
+  fetch: (request: Request, env: Env): Promise<Response> =>
+    env.TIMBERLINE_NODES.getByName("floor").fetch(request),
 };

@@ -1,7 +1,7 @@
 import { DurableObject } from "cloudflare:workers";
 
 interface Env {
-  readonly NODES: DurableObjectNamespace<Naive>;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace<Naive>;
 }
 
 /** An append-only log as you would write it yourself: one unreplicated object, one row for each request body. */
@@ -60,5 +60,5 @@ export class Naive extends DurableObject {
 export default {
   /** Every path is a log of its own. */
   fetch: (request: Request, env: Env): Promise<Response> =>
-    env.NODES.getByName(new URL(request.url).pathname).fetch(request),
+    env.TIMBERLINE_NODES.getByName(new URL(request.url).pathname).fetch(request),
 };

@@ -2,7 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import { framed, unframed } from "../framed.ts";
 
 interface Env {
-  readonly NODES: DurableObjectNamespace<Skeleton>;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace<Skeleton>;
 }
 
 const utf8 = new TextEncoder();
@@ -90,7 +90,7 @@ export class Skeleton extends DurableObject<Env> {
   }
 
   async #copy(node: string, body: Uint8Array): Promise<void> {
-    const response = await this.env.NODES.getByName(node).fetch("https://node/copy", {
+    const response = await this.env.TIMBERLINE_NODES.getByName(node).fetch("https://node/copy", {
       method: "POST",
       body,
     });
@@ -110,9 +110,10 @@ export class Skeleton extends DurableObject<Env> {
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    if (request.headers.get("Upgrade") === "websocket") return env.NODES.getByName("first").fetch(request);
+    if (request.headers.get("Upgrade") === "websocket")
+      return env.TIMBERLINE_NODES.getByName("first").fetch(request);
     const body = await request.arrayBuffer();
-    const response = await env.NODES.getByName("first").fetch("https://node/append", {
+    const response = await env.TIMBERLINE_NODES.getByName("first").fetch("https://node/append", {
       method: "POST",
       body,
     });

@@ -4,7 +4,7 @@ export interface Settings {
   readonly retention: Retention;
   /** Which records move to the archive. It can be changed. */
   readonly archive: ArchiveRule;
-  /** Whether its records can be read without a token. It can be changed, and needs the variable `PUBLIC_LOGS`. */
+  /** Whether its records can be read without a token. It can be changed, and needs the variable `TIMBERLINE_PUBLIC_LOGS`. */
   readonly public: boolean;
   /** The log is deleted when it was neither read nor written for this long, s; null: never. */
   readonly ttlS: number | null;
@@ -60,14 +60,14 @@ export const settingsTable: { readonly [Key in keyof Settings]: Setting<Settings
     type: "archive",
     default: { afterBytes: null, afterAgeMs: null },
     isChangeable: true,
-    help: "Which records move to the archive, if the cluster has one. They are read as before. If both are null, the variable `ARCHIVE_AFTER_BYTES` decides.",
+    help: "Which records move to the archive, if the cluster has one. They are read as before. If both are null, the variable `TIMBERLINE_ARCHIVE_AFTER_BYTES` decides.",
     row: ["Archives"],
   },
   public: {
     type: "boolean",
     default: false,
     isChangeable: true,
-    help: "Whether its records can be read without a token. Setting `true` needs the variable `PUBLIC_LOGS`, and the action `read` too.",
+    help: "Whether its records can be read without a token. Setting `true` needs the variable `TIMBERLINE_PUBLIC_LOGS`, and the action `read` too.",
     flag: ["--public", "let everybody read its records, without a token"],
     row: ["Public", ": everybody can read its records"],
   },

@@ -42,7 +42,7 @@ export class ObjectCalls implements HandlerHost {
     this.#deps = deps;
   }
 
-  /** The nodes of an earlier `CLUSTER` run no handlers. */
+  /** The nodes of an earlier `TIMBERLINE_CLUSTER` run no handlers. */
   get declarations(): readonly Declaration[] {
     const node = declarations.length === 0 ? null : this.#deps.address();
     return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations : [];
@@ -92,7 +92,7 @@ export class ObjectCalls implements HandlerHost {
     const { env, id, address } = this.#deps;
     const node = address();
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
-    const runners = jurisdiction ? env.RUNNERS.jurisdiction(jurisdiction) : env.RUNNERS;
+    const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
     const stub = stubOf(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
     this.#runners.set(handler, stub);
     return stub;

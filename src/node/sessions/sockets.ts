@@ -46,7 +46,7 @@ const askTimeoutMs = 10_000;
 /** What the sockets need from their object. */
 interface SocketDeps {
   readonly state: DurableObjectState;
-  readonly env: Pick<Env, "CLUSTER">;
+  readonly env: Pick<Env, "TIMBERLINE_CLUSTER">;
   readonly node: Node;
   readonly host: Host;
   /** Runs an input to the node. If it throws, the object is dropped. */

@@ -1,10 +1,10 @@
 /** Each of these variables makes some tokens valid. */
 const admitting = [
-  "ADMIN_TOKEN",
-  "ADMIN_TOKEN_PREVIOUS",
-  "JWT_SECRET",
-  "JWT_SECRET_PREVIOUS",
-  "JWKS_URL",
+  "TIMBERLINE_ADMIN_TOKEN",
+  "TIMBERLINE_ADMIN_TOKEN_PREVIOUS",
+  "TIMBERLINE_JWT_SECRET",
+  "TIMBERLINE_JWT_SECRET_PREVIOUS",
+  "TIMBERLINE_JWKS_URL",
 ] as const;
 
 /** The variables that turn authorization on. An empty one counts as unset. */

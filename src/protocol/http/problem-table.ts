@@ -162,13 +162,13 @@ export const clusterProblems = {
     status: 404,
     title: "The cluster is not bootstrapped yet",
     description:
-      "The first request for logs does that, such as GET /v1/logs. If the cluster had logs before, check the variable `CLUSTER`.",
+      "The first request for logs does that, such as GET /v1/logs. If the cluster had logs before, check the variable `TIMBERLINE_CLUSTER`.",
   },
   "cluster-in-use": {
     status: 409,
     title: "The cluster is in use",
     description:
-      "The variable `CLUSTER` names it, and only an earlier cluster can be purged. To erase this one, give `CLUSTER` another name and deploy first. Nothing happened.",
+      "The variable `TIMBERLINE_CLUSTER` names it, and only an earlier cluster can be purged. To erase this one, give `TIMBERLINE_CLUSTER` another name and deploy first. Nothing happened.",
   },
   "shard-not-found": {
     status: 404,
@@ -284,7 +284,7 @@ export const problemTable = {
     status: 403,
     title: "Pages of this origin may not use the cluster",
     description:
-      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`. A site with its own login serves its own pages. `/mcp` serves no pages of other origins. All also serve the origins in `CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
+      "A local cluster without a secret serves pages of its own machine, under a name like `localhost`. A site with its own login serves its own pages. `/mcp` serves no pages of other origins. All also serve the origins in `TIMBERLINE_CORS_ORIGINS`. `detail` says which origin is missing there. Nothing happened.",
   },
   "route-not-found": {
     status: 404,
@@ -326,13 +326,13 @@ export const problemTable = {
     status: 500,
     title: "The server's configuration is not valid",
     description:
-      "`detail` says which variable is wrong or missing. A deployed cluster refuses every request until it has `ADMIN_TOKEN`, `JWT_SECRET` or `JWKS_URL`: see docs/reference/authorization.md. Nothing happened.",
+      "`detail` says which variable is wrong or missing. A deployed cluster refuses every request until it has `TIMBERLINE_ADMIN_TOKEN`, `TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/reference/authorization.md. Nothing happened.",
   },
   unavailable: {
     status: 503,
     title: "Something that the request needs is not ready",
     description:
-      "`detail` says what it is: a node that did not answer, a leader that was just elected or woken and can't change the members yet, or keys that could not be fetched from `JWKS_URL`. Nothing happened. Try again. If it lasts, see the Worker's logs.",
+      "`detail` says what it is: a node that did not answer, a leader that was just elected or woken and can't change the members yet, or keys that could not be fetched from `TIMBERLINE_JWKS_URL`. Nothing happened. Try again. If it lasts, see the Worker's logs.",
     retryAfterS: 1,
   },
   "no-leader": {
@@ -360,7 +360,7 @@ export const problemTable = {
     status: 507,
     title: "The cluster's storage is full",
     description:
-      "The nodes have no room for these records, or for this log. Nothing was written, and further attempts are refused until there is room: trim or delete logs. If your account is on the paid plan, check that the variable `PLAN` says so. Smaller batches may still fit. Reads, trims and deletions still work, and existing consumers can still move. See docs/guides/operating.md.",
+      "The nodes have no room for these records, or for this log. Nothing was written, and further attempts are refused until there is room: trim or delete logs. If your account is on the paid plan, check that the variable `TIMBERLINE_PLAN` says so. Smaller batches may still fit. Reads, trims and deletions still work, and existing consumers can still move. See docs/guides/operating.md.",
   },
   "quota-exceeded": {
     status: 403,

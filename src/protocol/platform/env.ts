@@ -3,48 +3,48 @@ import type { Permissions } from "../auth/grant.ts";
 
 /** The bindings of the Worker; docs/reference/variables.md explains the variables, and has their defaults. */
 export interface Env extends AdmittingVars {
-  readonly NODES: DurableObjectNamespace;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace;
   /** The Durable Objects that run handlers. */
-  readonly RUNNERS: DurableObjectNamespace;
+  readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
   /** The name of this Worker's cluster; `main` by default. */
-  readonly CLUSTER?: string;
+  readonly TIMBERLINE_CLUSTER?: string;
   /** Regions (location hints) of the cluster, separated by commas: node k lives in the k-th. */
-  readonly REGIONS?: string;
+  readonly TIMBERLINE_REGIONS?: string;
   /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */
-  readonly JURISDICTION?: string;
+  readonly TIMBERLINE_JURISDICTION?: string;
   /** How many shards share the logs. It counts only at the bootstrap. */
-  readonly SHARDS?: string;
-  readonly ELECTION_TIMEOUT_MS?: string;
+  readonly TIMBERLINE_SHARDS?: string;
+  readonly TIMBERLINE_ELECTION_TIMEOUT_MS?: string;
   /** See `isDistant`. */
-  readonly DISTANT?: string;
-  readonly TENANT_QUOTA?: string;
+  readonly TIMBERLINE_DISTANT?: string;
+  readonly TIMBERLINE_TENANT_QUOTA?: string;
   /** The required claims `iss` and `aud` of signed tokens. */
-  readonly JWT_ISSUER?: string;
-  readonly JWT_AUDIENCE?: string;
+  readonly TIMBERLINE_JWT_ISSUER?: string;
+  readonly TIMBERLINE_JWT_AUDIENCE?: string;
   /** The claim that holds `actions` and `prefix`, if they are not top-level claims. */
-  readonly JWT_CLAIM?: string;
+  readonly TIMBERLINE_JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
-  readonly CORS_ORIGINS?: string;
+  readonly TIMBERLINE_CORS_ORIGINS?: string;
   /** "on": `/mcp` serves the Model Context Protocol. */
-  readonly MCP?: string;
+  readonly TIMBERLINE_MCP?: string;
   /** "on": a log may be public. */
-  readonly PUBLIC_LOGS?: string;
+  readonly TIMBERLINE_PUBLIC_LOGS?: string;
   /** The bucket of the archive, if there is one. */
-  readonly ARCHIVE?: R2Bucket;
+  readonly TIMBERLINE_ARCHIVE?: R2Bucket;
   /** Where scheduled backups go. */
-  readonly BACKUPS?: R2Bucket;
-  /** How many backups are kept in `BACKUPS`. */
-  readonly BACKUPS_KEEP?: string;
+  readonly TIMBERLINE_BACKUPS?: R2Bucket;
+  /** How many backups are kept in `TIMBERLINE_BACKUPS`. */
+  readonly TIMBERLINE_BACKUPS_KEEP?: string;
   /** The share of the requests that are written to the Worker's log: 0 to 1. */
-  readonly LOG_REQUESTS?: string;
+  readonly TIMBERLINE_LOG_REQUESTS?: string;
   /** "on" only if the local start script sets it: then, without a secret, every request is allowed. */
-  readonly LOCAL?: string;
+  readonly TIMBERLINE_LOCAL?: string;
   /** The mount is not a variable. It is set for each request if this app is part of another one. */
   readonly mount?: Mount;
 }
 
-export function isLocal(env: Pick<Env, "LOCAL">): boolean {
-  return env.LOCAL === "on";
+export function isLocal(env: Pick<Env, "TIMBERLINE_LOCAL">): boolean {
+  return env.TIMBERLINE_LOCAL === "on";
 }
 
 /** Whether every request is allowed: on a local cluster without tokens or a login of its own. */

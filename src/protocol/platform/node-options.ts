@@ -1,17 +1,17 @@
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { shardsMax } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
-import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
-import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
+import { TIMBERLINE_TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
+import { isDistant, TIMBERLINE_ELECTION_TIMEOUT_MS } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
 const defaults = {
-  PLAN: "free",
-  ELECTION_TIMEOUT_MS,
-  LEADER_REGIONS: "",
-  FOLLOW_WRITERS: "on",
-  TENANT_QUOTA,
-  ARCHIVE_AFTER_BYTES: "",
+  TIMBERLINE_PLAN: "free",
+  TIMBERLINE_ELECTION_TIMEOUT_MS,
+  TIMBERLINE_LEADER_REGIONS: "",
+  TIMBERLINE_FOLLOW_WRITERS: "on",
+  TIMBERLINE_TENANT_QUOTA,
+  TIMBERLINE_ARCHIVE_AFTER_BYTES: "",
 };
 
 /**
@@ -19,20 +19,26 @@ const defaults = {
  * but only on a local cluster: a deployed node ignores it.
  */
 export const testKnobs = [
-  "HEARTBEAT_MS",
-  "SLEEP_AFTER_MS",
-  "WRITERS_WINDOW_MS",
-  "STORAGE_MAX_BYTES",
-  "SPLIT_WRITES_PER_SECOND",
-  "SPLIT_AFTER_MS",
-  "ARCHIVE_SEGMENT_BYTES",
+  "TIMBERLINE_HEARTBEAT_MS",
+  "TIMBERLINE_SLEEP_AFTER_MS",
+  "TIMBERLINE_WRITERS_WINDOW_MS",
+  "TIMBERLINE_STORAGE_MAX_BYTES",
+  "TIMBERLINE_SPLIT_WRITES_PER_SECOND",
+  "TIMBERLINE_SPLIT_AFTER_MS",
+  "TIMBERLINE_ARCHIVE_SEGMENT_BYTES",
 ] as const;
 
 type Knob = (typeof testKnobs)[number];
 
 /** The variables of the Worker that make the options of a node. */
 export type NodeVars = {
-  readonly [Name in keyof typeof defaults | "REGIONS" | "SHARDS" | "LOCAL" | "DISTANT" | Knob]?: string;
+  readonly [Name in
+    | keyof typeof defaults
+    | "TIMBERLINE_REGIONS"
+    | "TIMBERLINE_SHARDS"
+    | "TIMBERLINE_LOCAL"
+    | "TIMBERLINE_DISTANT"
+    | Knob]?: string;
 };
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
@@ -91,14 +97,19 @@ const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 
 export function optionsFrom(given: NodeVars): NodeOptions {
   const vars = { ...defaults, ...given };
   const constant = (name: Knob, value: number, min = 1): number => {
-    const text = vars.LOCAL === "on" ? vars[name] : undefined;
+    const text = vars.TIMBERLINE_LOCAL === "on" ? vars[name] : undefined;
     return text === undefined ? value : whole(name, text, min);
   };
-  const electionTimeoutMs = whole("ELECTION_TIMEOUT_MS", vars.ELECTION_TIMEOUT_MS);
-  const heartbeatMs = constant("HEARTBEAT_MS", Math.ceil(electionTimeoutMs / heartbeatsPerTimeout));
+  const electionTimeoutMs = whole("TIMBERLINE_ELECTION_TIMEOUT_MS", vars.TIMBERLINE_ELECTION_TIMEOUT_MS);
+  const heartbeatMs = constant(
+    "TIMBERLINE_HEARTBEAT_MS",
+    Math.ceil(electionTimeoutMs / heartbeatsPerTimeout),
+  );
   if (heartbeatMs * 2 > electionTimeoutMs)
-    throw new RangeError(`ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`);
-  const isPaid = oneOf("PLAN", vars.PLAN, "free", "paid") === "paid";
+    throw new RangeError(
+      `TIMBERLINE_ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`,
+    );
+  const isPaid = oneOf("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid") === "paid";
   const planBytes = isPaid ? platformBytes.paid : freeShare(vars);
   return {
     electionTimeoutMs,
@@ -107,34 +118,40 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     // On one machine a write saves no time. On the free plan, reads would use up the rows of the day.
     writesForReads: isPaid && isDistant(vars),
     checkQuorum: true,
-    sleepAfterMs: constant("SLEEP_AFTER_MS", 1_000, 0),
+    sleepAfterMs: constant("TIMBERLINE_SLEEP_AFTER_MS", 1_000, 0),
     inflightMax: 8,
     appendBytesMax: 524_288,
     uncommittedBytesMax: 16_777_216,
     trailingEntries: 10_000,
     trailingBytes: 67_108_864,
     obsoleteRowsMax: 250,
-    storageBytesMax: Math.min(planBytes, constant("STORAGE_MAX_BYTES", planBytes, storageBytesMin)),
+    storageBytesMax: Math.min(
+      planBytes,
+      constant("TIMBERLINE_STORAGE_MAX_BYTES", planBytes, storageBytesMin),
+    ),
     requestsMax: 4_096,
     readersMax: 2_048,
     tenantQuota: tenantQuotaOf(vars),
-    leaderRegions: listOf(vars.LEADER_REGIONS),
-    followWriters: oneOf("FOLLOW_WRITERS", vars.FOLLOW_WRITERS, "on", "off") === "on",
-    writers: writerOptions(constant("WRITERS_WINDOW_MS", 10_000)),
-    archive: archiveOptions(vars.ARCHIVE_AFTER_BYTES, constant("ARCHIVE_SEGMENT_BYTES", 8_388_608)),
+    leaderRegions: listOf(vars.TIMBERLINE_LEADER_REGIONS),
+    followWriters: oneOf("TIMBERLINE_FOLLOW_WRITERS", vars.TIMBERLINE_FOLLOW_WRITERS, "on", "off") === "on",
+    writers: writerOptions(constant("TIMBERLINE_WRITERS_WINDOW_MS", 10_000)),
+    archive: archiveOptions(
+      vars.TIMBERLINE_ARCHIVE_AFTER_BYTES,
+      constant("TIMBERLINE_ARCHIVE_SEGMENT_BYTES", 8_388_608),
+    ),
     split: {
       // The copy of a split can use up a free account's storage, and its rows for the day.
       shardsMax: isPaid ? shardsMax : 1,
-      writesPerSecond: constant("SPLIT_WRITES_PER_SECOND", 300),
-      afterMs: constant("SPLIT_AFTER_MS", 180_000),
+      writesPerSecond: constant("TIMBERLINE_SPLIT_WRITES_PER_SECOND", 300),
+      afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
     },
     discovery: defaultDiscovery,
   };
 }
 
 /** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
-function freeShare({ REGIONS = "", SHARDS }: NodeVars): number {
-  const nodes = (listOf(REGIONS).length || 3) * Math.max(1, Number(SHARDS) || 1);
+function freeShare({ TIMBERLINE_REGIONS = "", TIMBERLINE_SHARDS }: NodeVars): number {
+  const nodes = (listOf(TIMBERLINE_REGIONS).length || 3) * Math.max(1, Number(TIMBERLINE_SHARDS) || 1);
   return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
 }
 
@@ -143,7 +160,10 @@ const blockBytesMax = 1_048_576;
 
 function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
   return {
-    rule: { afterBytes: after === "" ? null : whole("ARCHIVE_AFTER_BYTES", after), afterAgeMs: null },
+    rule: {
+      afterBytes: after === "" ? null : whole("TIMBERLINE_ARCHIVE_AFTER_BYTES", after),
+      afterAgeMs: null,
+    },
     segmentBytes,
     blockBytes: Math.min(segmentBytes, blockBytesMax),
     scanMs: 1_000,

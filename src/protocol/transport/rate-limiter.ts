@@ -20,18 +20,20 @@ export const costMs = {
   byteTaken: 40 / 1_048_576,
 } as const;
 
-/** The default of the variable `TENANT_QUOTA`. */
-export const TENANT_QUOTA = "0.25";
+/** The default of the variable `TIMBERLINE_TENANT_QUOTA`. */
+export const TIMBERLINE_TENANT_QUOTA = "0.25";
 
-/** The quota that the variable `TENANT_QUOTA` names. Throws if it is invalid. */
+/** The quota that the variable `TIMBERLINE_TENANT_QUOTA` names. Throws if it is invalid. */
 export function tenantQuotaOf({
-  TENANT_QUOTA: text = TENANT_QUOTA,
+  TIMBERLINE_TENANT_QUOTA: text = TIMBERLINE_TENANT_QUOTA,
 }: {
-  readonly TENANT_QUOTA?: string;
+  readonly TIMBERLINE_TENANT_QUOTA?: string;
 }): number {
   const quota = Number(text);
   if (quota > 0 && quota <= 1) return quota;
-  throw new RangeError(`TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`);
+  throw new RangeError(
+    `TIMBERLINE_TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`,
+  );
 }
 
 /** How far a tenant may work ahead of its quota, ms. So a short burst does not wait. */

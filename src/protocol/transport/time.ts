@@ -107,12 +107,14 @@ export class Clock {
   }
 }
 
-/** The default of the variable `ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
-export const ELECTION_TIMEOUT_MS = "2000";
+/** The default of the variable `TIMBERLINE_ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
+export const TIMBERLINE_ELECTION_TIMEOUT_MS = "2000";
 
 /** Whether nodes are far from each other. On a local cluster they are not, unless it simulates regions. */
-export const isDistant = (env: { readonly LOCAL?: string; readonly DISTANT?: string }): boolean =>
-  env.LOCAL !== "on" || env.DISTANT === "on";
+export const isDistant = (env: {
+  readonly TIMBERLINE_LOCAL?: string;
+  readonly TIMBERLINE_DISTANT?: string;
+}): boolean => env.TIMBERLINE_LOCAL !== "on" || env.TIMBERLINE_DISTANT === "on";
 
 /** Tells a caller that its call is slow. */
 export interface SlowCall {

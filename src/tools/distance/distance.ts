@@ -10,8 +10,8 @@ import { carry, delayHeader, type Endpoint, network, Path } from "./network.ts";
 import { distancePath, isolateHeader, regionFaults, regionHeader } from "./protocol.ts";
 
 interface Env {
-  readonly REGIONS: string;
-  readonly ADMIN_TOKEN?: string;
+  readonly TIMBERLINE_REGIONS: string;
+  readonly TIMBERLINE_ADMIN_TOKEN?: string;
 }
 
 interface Program {
@@ -80,7 +80,8 @@ export function distantObject(Near: ObjectClass): ObjectClass {
 let chosenRegion: string | undefined;
 
 /** The region of the requests that name none. */
-const defaultRegion = ({ REGIONS }: Env): string => chosenRegion ?? REGIONS.split(",")[0]?.trim() ?? "";
+const defaultRegion = ({ TIMBERLINE_REGIONS }: Env): string =>
+  chosenRegion ?? TIMBERLINE_REGIONS.split(",")[0]?.trim() ?? "";
 
 type CacheClass = new (ctx: ExecutionContext, env: Env) => WorkerEntrypoint<Env>;
 

@@ -6,7 +6,7 @@ import { attempt, bearer } from "./requests.ts";
 import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
-const REGIONS = ["wnam", "enam", "weur", "eeur", "apac"];
+const localRegions = ["wnam", "enam", "weur", "eeur", "apac"];
 
 /** How long a cluster may take until it has a leader that serves, ms. */
 const READY_TIMEOUT_MS = 30_000;
@@ -15,7 +15,7 @@ const READY_POLL_MS = 50;
 const LATE_MS = 10_000;
 
 /** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
-const nearTiming = { ELECTION_TIMEOUT_MS: "1000", HEARTBEAT_MS: "100" };
+const nearTiming = { TIMBERLINE_ELECTION_TIMEOUT_MS: "1000", TIMBERLINE_HEARTBEAT_MS: "100" };
 
 export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
   /** The directory of its state, which survives restarts. */
@@ -58,9 +58,9 @@ export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   }
 }
 
-/** The number of shards that the variable `SHARDS` asks for, if it is set. */
+/** The number of shards that the variable `TIMBERLINE_SHARDS` asks for, if it is set. */
 export const shardsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
-  Number(vars?.SHARDS) || undefined;
+  Number(vars?.TIMBERLINE_SHARDS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
 export async function withCluster(
@@ -81,8 +81,8 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     ...options,
     name: "timberline",
     script: await workerScript(options.entryPoint),
-    objects: { NODES: "TimberlineNode", RUNNERS: "TimberlineRunner" },
-    buckets: ["ARCHIVE"],
+    objects: { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "TimberlineRunner" },
+    buckets: ["TIMBERLINE_ARCHIVE"],
     vars: variables(options, data),
     data: data.path,
   });
@@ -101,15 +101,15 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
 /** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
 function variables(options: LockedOptions, { path, shards }: DataDirectory) {
   const vars = {
-    REGIONS: REGIONS.slice(0, options.nodes).join(","),
-    SHARDS: String(shards),
-    ...(options.vars?.DISTANT !== "on" && nearTiming),
+    TIMBERLINE_REGIONS: localRegions.slice(0, options.nodes).join(","),
+    TIMBERLINE_SHARDS: String(shards),
+    ...(options.vars?.TIMBERLINE_DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the runners share one thread here.
-    TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
-    LOCAL: "on",
-    PLAN: "paid",
-    PUBLIC_LOGS: "on",
-    STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
+    TIMBERLINE_TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
+    TIMBERLINE_LOCAL: "on",
+    TIMBERLINE_PLAN: "paid",
+    TIMBERLINE_PUBLIC_LOGS: "on",
+    TIMBERLINE_STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
     ...options.vars,
   };
   optionsFrom(vars);
@@ -128,7 +128,7 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOpti
     if (status === 404)
       throw new Error(`The Worker has no API at ${url}. Give the path at which it mounts timberline().`);
     signal?.throwIfAborted();
-    if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
+    if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.TIMBERLINE_ADMIN_TOKEN, stopped);
     if (deadline.aborted) {
       if (onLate === undefined) throw new Error(`No leader after ${timeoutMs} ms: ${status} ${text}`);
       onLate(url);

@@ -118,7 +118,12 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
           name,
           compatibilityDate,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
-          manifest: await modulesOf(options.script, classes, options.vars.DISTANT === "on", options.strict),
+          manifest: await modulesOf(
+            options.script,
+            classes,
+            options.vars.TIMBERLINE_DISTANT === "on",
+            options.strict,
+          ),
           env: Object.fromEntries([
             ...Object.entries(options.vars).map(([key, value]) => [key, { type: "text", value }]),
             ...Object.entries(objects).map(([key, exportName]) => [key, { ...ownObject, exportName }]),

@@ -46,15 +46,18 @@ export async function serve(options: ServeOptions): Promise<void> {
     const each = data.shards === 1 ? "" : `${data.shards} shards of `;
     const which = data.isNew ? `a new cluster of ${each}${data.nodes} nodes` : "the cluster";
     console.log(`Starting ${which} in ${options.data}`);
-    const vars = { ...options.vars, ...(options.makesToken ? { ADMIN_TOKEN: adminToken(path) } : {}) };
+    const vars = {
+      ...options.vars,
+      ...(options.makesToken ? { TIMBERLINE_ADMIN_TOKEN: adminToken(path) } : {}),
+    };
     console.log(modeOf(vars));
     const cluster = await startLocked(
       { ...options.worker, nodes: data.nodes, vars, port, signal, onLate },
       data,
     );
     try {
-      if (options.vars.DISTANT === "on") console.log(distanceAdvice(new URL(cluster.url).origin));
-      console.log(await welcome(cluster.url, vars.ADMIN_TOKEN, options));
+      if (options.vars.TIMBERLINE_DISTANT === "on") console.log(distanceAdvice(new URL(cluster.url).origin));
+      console.log(await welcome(cluster.url, vars.TIMBERLINE_ADMIN_TOKEN, options));
       if (!signal.aborted) await once(signal, "abort");
     } finally {
       await cluster.stop();

@@ -4,8 +4,8 @@ import type { Timberline } from "../../client/timberline.ts";
 
 /** The Worker's objects: binding name to class name. */
 export const trialObjects = {
-  NODES: "TimberlineNode",
-  RUNNERS: "TimberlineRunner",
+  TIMBERLINE_NODES: "TimberlineNode",
+  TIMBERLINE_RUNNERS: "TimberlineRunner",
   PROBES: "Probe",
 } as const;
 

@@ -30,7 +30,7 @@ const echoPath = "/echo";
 const outagePath = "/outage";
 
 /** The bootstrap has placed the nodes, so they need no region here. */
-const addressOf = (env: Pick<Env, "CLUSTER">, id: number) => ({
+const addressOf = (env: Pick<Env, "TIMBERLINE_CLUSTER">, id: number) => ({
   shard: clusterNameFrom(env),
   id: id as NodeId,
   region: "",
@@ -41,10 +41,10 @@ export default {
     const { pathname } = new URL(request.url);
     if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return plain.fetch(request, env, ctx);
     const sent = request.headers.get("Authorization") ?? "";
-    if (!env.ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.ADMIN_TOKEN}`)))
+    if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
     if (pathname === trialPaths.reset) {
-      await abortNode(env.NODES, addressOf(env, await request.json<number>()));
+      await abortNode(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
     }
     const wanted = await request.json<ProbeRequest>();
@@ -88,7 +88,7 @@ export class TimberlineNode extends PlainNode {
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     const uplink = new Uplink();
-    super(ctx, { ...env, NODES: uplink.to(env.NODES) });
+    super(ctx, { ...env, TIMBERLINE_NODES: uplink.to(env.TIMBERLINE_NODES) });
     this.#uplink = uplink;
   }
 
@@ -140,6 +140,9 @@ export class Probe extends DurableObject<TrialEnv> {
   }
 
   #call(node: number, path: string, init?: RequestInit): Promise<Response> {
-    return linkTo(this.env.NODES, addressOf(this.env, node)).stub.fetch(`https://node${path}`, init);
+    return linkTo(this.env.TIMBERLINE_NODES, addressOf(this.env, node)).stub.fetch(
+      `https://node${path}`,
+      init,
+    );
   }
 }

@@ -122,7 +122,10 @@ export const controlPath = "/__strict/";
 /** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
 export function mayControl(
   { headers }: Request,
-  { ADMIN_TOKEN }: { readonly ADMIN_TOKEN?: string },
+  { TIMBERLINE_ADMIN_TOKEN }: { readonly TIMBERLINE_ADMIN_TOKEN?: string },
 ): boolean {
-  return !headers.has("Origin") && (!ADMIN_TOKEN || headers.get("Authorization") === `Bearer ${ADMIN_TOKEN}`);
+  return (
+    !headers.has("Origin") &&
+    (!TIMBERLINE_ADMIN_TOKEN || headers.get("Authorization") === `Bearer ${TIMBERLINE_ADMIN_TOKEN}`)
+  );
 }

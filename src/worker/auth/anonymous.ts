@@ -11,7 +11,7 @@ export const ANONYMOUS = "(public)";
 
 const anonymous: Grant = { actions: [], prefix: ANONYMOUS, expiresAt: null };
 
-export const hasPublicLogs = (env: Env): boolean => env.PUBLIC_LOGS === "on";
+export const hasPublicLogs = (env: Env): boolean => env.TIMBERLINE_PUBLIC_LOGS === "on";
 
 /**
  * As `authorize` for the action `read`, but a caller who may not read the log goes on as an anonymous reader. The variable `refusal` then

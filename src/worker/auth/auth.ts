@@ -61,7 +61,7 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
 function grantBySite(permissions: Permissions | null): Grant {
   if (!permissions)
     throw unauthorized(
-      "The site's `authorize` does not know the caller. Besides that login, only the secret ADMIN_TOKEN counts here.",
+      "The site's `authorize` does not know the caller. Besides that login, only the secret TIMBERLINE_ADMIN_TOKEN counts here.",
     );
   const { actions, prefix, expiresAt = null, limits } = permissions;
   if (limits === undefined) return { actions, prefix, expiresAt };
@@ -73,19 +73,19 @@ function grantBySite(permissions: Permissions | null): Grant {
 function assertConfigured(env: Env): void {
   if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
   const how =
-    "Set one with `wrangler secret put ADMIN_TOKEN` or `wrangler secret put JWT_SECRET`, or set JWKS_URL.";
+    "Set one with `wrangler secret put TIMBERLINE_ADMIN_TOKEN` or `wrangler secret put TIMBERLINE_JWT_SECRET`, or set TIMBERLINE_JWKS_URL.";
   throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 
 async function isAdminToken(token: string, env: Env): Promise<boolean> {
-  for (const adminToken of [env.ADMIN_TOKEN, env.ADMIN_TOKEN_PREVIOUS])
+  for (const adminToken of [env.TIMBERLINE_ADMIN_TOKEN, env.TIMBERLINE_ADMIN_TOKEN_PREVIOUS])
     if (adminToken && (await timingSafeEqual(token, adminToken))) return true;
   return false;
 }
 
 async function grantOf(token: string, env: Env, keysUrl: string | null): Promise<Grant> {
   const { exp, ...payload } = await verified(token, env, keysUrl);
-  const claim = env.JWT_CLAIM || null;
+  const claim = env.TIMBERLINE_JWT_CLAIM || null;
   const { claims } = await import("../../protocol/auth/claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))

@@ -72,7 +72,10 @@ export class ProviderKeys {
 
   #known(): ReturnType<typeof createLocalJWKSet> {
     if (this.#keys !== null) return this.#keys;
-    throw new Problem("unavailable", "The keys of the identity provider (JWKS_URL) could not be fetched.");
+    throw new Problem(
+      "unavailable",
+      "The keys of the identity provider (TIMBERLINE_JWKS_URL) could not be fetched.",
+    );
   }
 
   /** Renews the keys, or waits up to `fetchMs` while another request renews them. */
@@ -93,7 +96,7 @@ export class ProviderKeys {
       this.#keys = keys;
       this.#fetchedAt = attempt.since;
     } catch (error) {
-      console.warn("the keys of JWKS_URL could not be fetched:", error);
+      console.warn("the keys of TIMBERLINE_JWKS_URL could not be fetched:", error);
     } finally {
       attempt.hasEnded = true;
     }

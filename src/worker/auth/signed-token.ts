@@ -21,7 +21,7 @@ export async function verified(token: string, env: Env, keysUrl: string | null):
 }
 
 async function verify(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
-  const { JWT_ISSUER: issuer, JWT_AUDIENCE: audience } = env;
+  const { TIMBERLINE_JWT_ISSUER: issuer, TIMBERLINE_JWT_AUDIENCE: audience } = env;
   const expected = {
     clockTolerance: CLOCK_TOLERANCE_S,
     ...(issuer && { issuer }),
@@ -36,7 +36,7 @@ async function verify(token: string, env: Env, keysUrl: string | null): Promise<
 
 async function bySecret(token: string, env: Env, expected: JWTVerifyOptions): Promise<JWTPayload> {
   const options = { ...expected, algorithms: algorithms.secret };
-  for (const secret of [env.JWT_SECRET, env.JWT_SECRET_PREVIOUS]) {
+  for (const secret of [env.TIMBERLINE_JWT_SECRET, env.TIMBERLINE_JWT_SECRET_PREVIOUS]) {
     if (!secret) continue;
     try {
       return (await jwtVerify(token, await keyOf(secret), options)).payload;
@@ -75,11 +75,14 @@ function reasonOf(error: unknown): string {
 
 /** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
 export function keysUrlOf(env: Env): string | null {
-  if (!env.JWKS_URL) return null;
-  const url = checkedUrl(env.JWKS_URL, isLocal(env));
-  if (env.JWT_ISSUER || env.JWT_AUDIENCE) return url;
+  if (!env.TIMBERLINE_JWKS_URL) return null;
+  const url = checkedUrl(env.TIMBERLINE_JWKS_URL, isLocal(env));
+  if (env.TIMBERLINE_JWT_ISSUER || env.TIMBERLINE_JWT_AUDIENCE) return url;
   const why = "without them a token that the provider issued for another application would be accepted";
-  throw new Problem("misconfigured", `JWKS_URL needs JWT_AUDIENCE or JWT_ISSUER: ${why}.`);
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_JWKS_URL needs TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER: ${why}.`,
+  );
 }
 
 /** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
@@ -89,7 +92,10 @@ function checkedUrl(text: string, isOnOwnMachine: boolean): string {
     url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
   if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
   const but = isOnOwnMachine ? ", or http: of this machine" : "";
-  throw new Problem("misconfigured", `JWKS_URL must be a URL of https:${but}, without a user or password.`);
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_JWKS_URL must be a URL of https:${but}, without a user or password.`,
+  );
 }
 
 /** The problem for a request without an accepted token (RFC 6750 §3). */

@@ -11,7 +11,7 @@ const MAX_AGE_S = 86_400;
 export interface CorsPolicy {
   readonly allowHeaders: readonly string[];
   readonly exposeHeaders: readonly string[];
-  /** The allowed origins if `CORS_ORIGINS` is not set; null: none. */
+  /** The allowed origins if `TIMBERLINE_CORS_ORIGINS` is not set; null: none. */
   readonly originsByDefault: Origins | null;
 }
 
@@ -42,7 +42,7 @@ export const nativeCors: CorsPolicy = {
 };
 
 /**
- * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `CORS_ORIGINS`. All answers carry its headers,
+ * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `TIMBERLINE_CORS_ORIGINS`. All answers carry its headers,
  * problems too, and a preflight is answered at once. Tokens are in headers, never in cookies, so credentials are not
  * allowed. Throws the problem `misconfigured`.
  */

@@ -6,8 +6,10 @@ import type { AppEnv } from "./request-context.ts";
 /** Web origins (RFC 6454) whose pages may use the API: all of them, or these. */
 export type Origins = "*" | ReadonlySet<string>;
 
-/** The variable `CORS_ORIGINS`; null if it is not set. Throws the problem `misconfigured`. */
-export function originsOf({ CORS_ORIGINS: text = "" }: Pick<Env, "CORS_ORIGINS">): Origins | null {
+/** The variable `TIMBERLINE_CORS_ORIGINS`; null if it is not set. Throws the problem `misconfigured`. */
+export function originsOf({
+  TIMBERLINE_CORS_ORIGINS: text = "",
+}: Pick<Env, "TIMBERLINE_CORS_ORIGINS">): Origins | null {
   const list = text.trim();
   if (list === "") return null;
   return list === "*" ? list : new Set(list.split(",").map(checked));
@@ -22,13 +24,13 @@ function isOrigin(text: string): boolean {
   return originIn(text) === text;
 }
 
-/** An entry of `CORS_ORIGINS` must be spelled as a browser sends it, because origins are compared byte by byte. */
+/** An entry of `TIMBERLINE_CORS_ORIGINS` must be spelled as a browser sends it, because origins are compared byte by byte. */
 function checked(entry: string): string {
   const text = entry.trim();
   if (isOrigin(text)) return text;
   const origin = originIn(text);
   const how = origin === null ? "Write a list like https://app.example, or * alone." : `Write ${origin}.`;
-  throw new Problem("misconfigured", `CORS_ORIGINS has "${text}", which is not an origin. ${how}`);
+  throw new Problem("misconfigured", `TIMBERLINE_CORS_ORIGINS has "${text}", which is not an origin. ${how}`);
 }
 
 /** The origin of a URL, as a browser would send it; null if it has none. Native apps have schemes of their own. */
@@ -53,7 +55,7 @@ export function isLoopback(text: string): boolean {
 
 /**
  * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use the cluster, because
- * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of `CORS_ORIGINS` are admitted,
+ * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of `TIMBERLINE_CORS_ORIGINS` are admitted,
  * and so are clients that are not browsers. The host name is checked too: a page can point its own host name at this machine (DNS
  * rebinding), and then has the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
@@ -69,7 +71,7 @@ export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => 
     if (page !== undefined && !isLoopback(page) && !includesOrigin(allowed, page))
       throw refused(
         isOrigin(page)
-          ? `is for this machine alone. Put ${page} into CORS_ORIGINS, or`
+          ? `is for this machine alone. Put ${page} into TIMBERLINE_CORS_ORIGINS, or`
           : `is for this machine alone. Serve the page from http://localhost, or`,
       );
   }
@@ -78,7 +80,10 @@ export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => 
 };
 
 function refused(what: string): Problem {
-  return new Problem("origin-refused", `This cluster needs no token, so it ${what} set ADMIN_TOKEN.`);
+  return new Problem(
+    "origin-refused",
+    `This cluster needs no token, so it ${what} set TIMBERLINE_ADMIN_TOKEN.`,
+  );
 }
 
 /**
@@ -96,7 +101,7 @@ export function withoutForeignCookie(request: Request): Request {
 
 /**
  * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
- * page, so pages of other origins are refused, unless they are in `CORS_ORIGINS`. Only `authorize` knows who may see an answer,
+ * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Only `authorize` knows who may see an answer,
  * so a cache may keep an answer only for one caller, and must revalidate it each time. Other sites can't show or run the contents
  * of a log. Throws the problem `origin-refused`.
  */
@@ -107,7 +112,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   const own = new URL(c.req.url).origin;
   const origin = c.req.header("Origin") ?? own;
   if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
-    const detail = `The page is of ${origin}, which is neither this site nor one of its CORS_ORIGINS.`;
+    const detail = `The page is of ${origin}, which is neither this site nor one of its TIMBERLINE_CORS_ORIGINS.`;
     throw new Problem("origin-refused", detail);
   }
   await next();

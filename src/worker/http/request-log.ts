@@ -4,7 +4,7 @@ import type { Env } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
- * Writes a line to the Worker's log for some requests; the variable `LOG_REQUESTS` sets their share. Each node that serves such a
+ * Writes a line to the Worker's log for some requests; the variable `TIMBERLINE_LOG_REQUESTS` sets their share. Each node that serves such a
  * request writes a line too, with the same ids. Throws the problem `misconfigured`.
  */
 export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
@@ -26,10 +26,13 @@ async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Prom
   console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
 }
 
-function loggedShare({ LOG_REQUESTS: text = "0" }: Pick<Env, "LOG_REQUESTS">): number {
+function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Pick<Env, "TIMBERLINE_LOG_REQUESTS">): number {
   const share = Number(text);
   if (text.trim() !== "" && share >= 0 && share <= 1) return share;
-  throw new Problem("misconfigured", `LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`);
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`,
+  );
 }
 
 /** Which trace a request belongs to (W3C Trace Context §3.2), and the request's own id in that trace. */

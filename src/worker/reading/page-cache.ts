@@ -66,7 +66,7 @@ export const requestOf = (key: CacheKey): Request =>
 
 /** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
-  if (c.env.JURISDICTION) return null;
+  if (c.env.TIMBERLINE_JURISDICTION) return null;
   return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
 }
 

@@ -34,7 +34,10 @@ export function documentedHeaders(...names: readonly (keyof typeof headerDocs)[]
 
 /** The headers of the answer to a preflight. */
 export const preflightHeaderDocs = {
-  "Access-Control-Allow-Origin": header("string", "`*`, or the origin, if it is one of `CORS_ORIGINS`."),
+  "Access-Control-Allow-Origin": header(
+    "string",
+    "`*`, or the origin, if it is one of `TIMBERLINE_CORS_ORIGINS`.",
+  ),
   "Access-Control-Allow-Methods": header("string", "The methods that the path takes."),
   "Access-Control-Allow-Headers": header("string", "The headers that a page may send."),
   "Access-Control-Max-Age": header("string", "How long this may be cached, s."),

@@ -26,7 +26,7 @@ export const preflightStream: Route = (routes, _api, endpoint) =>
   describe(routes, {
     ...endpoint,
     summary: "What a page of another origin may do",
-    description: "Open to all, unless `CORS_ORIGINS` names origins. Needs no token.",
+    description: "Open to all, unless `TIMBERLINE_CORS_ORIGINS` names origins. Needs no token.",
     security: [],
     params: streamParams,
     responses: { 204: { description: "The answer (Fetch Standard, CORS).", headers: preflightHeaderDocs } },

@@ -4,12 +4,12 @@ import { expect, test } from "vitest";
 import { files, script } from "../../../dist/dashboard/files.js";
 import { Timberline } from "../../../src/client/index.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
-import { JWT_SECRET } from "../admin.ts";
+import { TIMBERLINE_JWT_SECRET } from "../admin.ts";
 import { useChromium } from "../chromium.ts";
 import { expectInSight, expectSound, openView } from "./seen-page.ts";
 
 const token = "an-administrator";
-const cluster = useCluster({ vars: { ADMIN_TOKEN: token, JWT_SECRET } });
+const cluster = useCluster({ vars: { TIMBERLINE_ADMIN_TOKEN: token, TIMBERLINE_JWT_SECRET } });
 const browser = useChromium();
 
 test("the dashboard asks for a token, says why it is refused, and keeps it only if it is told to", async () => {
@@ -49,7 +49,7 @@ test("the dashboard offers only what the token allows", async () => {
     const { page } = await browser.open(`${cluster.url}/#/logs/shop%2Forders`);
     await page
       .getByLabel("Token", { exact: true })
-      .fill(await sign({ actions, prefix: "shop/" }, JWT_SECRET, "HS256"));
+      .fill(await sign({ actions, prefix: "shop/" }, TIMBERLINE_JWT_SECRET, "HS256"));
     await page.getByRole("button", { name: "Continue" }).click();
     await page.getByText("The log has no records now.").waitFor();
     await page.getByRole("banner").getByText("Serving").waitFor();

@@ -8,7 +8,7 @@ import type { OpenPage } from "../chromium.ts";
 import { useChromium } from "../chromium.ts";
 import { expectSound, openView, sizes } from "./seen-page.ts";
 
-const cluster = useCluster({ vars: { ARCHIVE_SEGMENT_BYTES: "1000" } });
+const cluster = useCluster({ vars: { TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "1000" } });
 const browser = useChromium();
 let name = "";
 let log: Log;

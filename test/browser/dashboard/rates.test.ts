@@ -7,7 +7,10 @@ import { expectSound } from "./seen-page.ts";
 
 const token = "an-administrator";
 const entryPoint = fileURLToPath(new URL("../worker/worker.ts", import.meta.url));
-const cluster = useCluster({ entryPoint, vars: { ADMIN_TOKEN: token, SLEEP_AFTER_MS: "500" } });
+const cluster = useCluster({
+  entryPoint,
+  vars: { TIMBERLINE_ADMIN_TOKEN: token, TIMBERLINE_SLEEP_AFTER_MS: "500" },
+});
 const browser = useChromium();
 let client: Timberline;
 let opened: OpenPage;

@@ -6,7 +6,7 @@ import { expectInSight, expectSound, openView, sizes } from "./seen-page.ts";
 
 const local = useCluster({
   entryPoint: fileURLToPath(new URL("../../monitoring/worker/worker.ts", import.meta.url)),
-  vars: { ELECTION_TIMEOUT_MS: "4000", HEARTBEAT_MS: "200" },
+  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: "4000", TIMBERLINE_HEARTBEAT_MS: "200" },
 });
 const browser = useChromium();
 

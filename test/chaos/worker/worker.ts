@@ -19,8 +19,11 @@ const damagePath = "/chaos/damage";
 export class TimberlineNode extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     fireByThisClock(ctx.storage);
-    const archive = env.ARCHIVE === undefined ? {} : { ARCHIVE: reachedBucket(env.ARCHIVE) };
-    super(ctx, { ...env, ...archive, NODES: reachedFromObject(ctx, env.NODES) });
+    const archive =
+      env.TIMBERLINE_ARCHIVE === undefined
+        ? {}
+        : { TIMBERLINE_ARCHIVE: reachedBucket(env.TIMBERLINE_ARCHIVE) };
+    super(ctx, { ...env, ...archive, TIMBERLINE_NODES: reachedFromObject(ctx, env.TIMBERLINE_NODES) });
   }
 
   override async fetch(request: Request): Promise<Response> {
@@ -44,15 +47,17 @@ export class TimberlineRunner extends Runner {
 }
 
 /** The object that a query names: a node of a shard of `main`, or one of its runners. */
-function objectAt(query: URLSearchParams, { NODES, RUNNERS }: Env): DurableObjectStub {
+function objectAt(query: URLSearchParams, { TIMBERLINE_NODES, TIMBERLINE_RUNNERS }: Env): DurableObjectStub {
   const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
   const node = `${shard}/${query.get("place")}`;
-  return query.has("runner") ? RUNNERS.getByName(`${node}/${query.get("runner")}`) : NODES.getByName(node);
+  return query.has("runner")
+    ? TIMBERLINE_RUNNERS.getByName(`${node}/${query.get("runner")}`)
+    : TIMBERLINE_NODES.getByName(node);
 }
 
 /** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
-function placed(request: Request, env: Env & { readonly DISTANT?: string }): Request {
-  if (env.DISTANT !== "on") return request;
+function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: string }): Request {
+  if (env.TIMBERLINE_DISTANT !== "on") return request;
   const regions = ownRegions(env);
   const { latitude, longitude } = locations[regions[Math.floor(Math.random() * regions.length)] as Region];
   const cf = { latitude: String(latitude), longitude: String(longitude) };
@@ -87,7 +92,10 @@ export default {
           .fetch(request.url, { method: request.method, body: (await request.text()) || null })
           .catch((error: unknown) => Response.json(String(error), { status: 503 }));
       default:
-        return worker.fetch(placed(request, env), { ...env, NODES: reachedFrom(WORKER, env.NODES) });
+        return worker.fetch(placed(request, env), {
+          ...env,
+          TIMBERLINE_NODES: reachedFrom(WORKER, env.TIMBERLINE_NODES),
+        });
     }
   },
 };

@@ -9,20 +9,23 @@ const chaosWorker = fileURLToPath(new URL("../worker/worker.ts", import.meta.url
  * fill, unless it wants to.
  */
 const vars = {
-  ELECTION_TIMEOUT_MS: "500",
-  HEARTBEAT_MS: "50",
-  SLEEP_AFTER_MS: "500",
-  WRITERS_WINDOW_MS: "400",
-  STORAGE_MAX_BYTES: "60000000",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "500",
+  TIMBERLINE_HEARTBEAT_MS: "50",
+  TIMBERLINE_SLEEP_AFTER_MS: "500",
+  TIMBERLINE_WRITERS_WINDOW_MS: "400",
+  TIMBERLINE_STORAGE_MAX_BYTES: "60000000",
 };
 
 /** Old records leave the nodes soon, in small objects. */
-const archiveVars = { ARCHIVE_AFTER_BYTES: "20000", ARCHIVE_SEGMENT_BYTES: "50000" };
+const archiveVars = { TIMBERLINE_ARCHIVE_AFTER_BYTES: "20000", TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "50000" };
 
 /** A shard of a cluster with `splits` splits by itself after this long under load, ms. */
-export const SPLIT_AFTER_MS = 2_400;
+export const TIMBERLINE_SPLIT_AFTER_MS = 2_400;
 
-const splitVars = { SPLIT_AFTER_MS: String(SPLIT_AFTER_MS), SPLIT_WRITES_PER_SECOND: "8" };
+const splitVars = {
+  TIMBERLINE_SPLIT_AFTER_MS: String(TIMBERLINE_SPLIT_AFTER_MS),
+  TIMBERLINE_SPLIT_WRITES_PER_SECOND: "8",
+};
 
 /** The cluster on which seeds run, one after the other. The running seed receives its log lines. */
 export class ChaosCluster extends LocalCluster {
@@ -46,13 +49,13 @@ export class ChaosCluster extends LocalCluster {
     splits = false,
     ownVars = {},
   } = {}) {
-    const closedVars = isClosed ? { JWT_SECRET: SECRET } : {};
+    const closedVars = isClosed ? { TIMBERLINE_JWT_SECRET: SECRET } : {};
     const all = {
       ...vars,
       ...(archives && archiveVars),
       ...(splits && splitVars),
       ...closedVars,
-      SHARDS: String(shards),
+      TIMBERLINE_SHARDS: String(shards),
       ...ownVars,
     };
     if (isClosed) useTokens();
@@ -66,15 +69,15 @@ export class ChaosCluster extends LocalCluster {
 
   /** Whether it behaves as between distant regions, which can hang. */
   get isDistant(): boolean {
-    return this.#vars.DISTANT === "on";
+    return this.#vars.TIMBERLINE_DISTANT === "on";
   }
 
   /** Starts it, or starts it again with the same data, unless it runs in this way already. */
   async runAs(isDistant: boolean): Promise<void> {
     if (this.isRunning && isDistant === this.isDistant) return;
     await this.stop();
-    if (isDistant) this.#vars.DISTANT = "on";
-    else delete this.#vars.DISTANT;
+    if (isDistant) this.#vars.TIMBERLINE_DISTANT = "on";
+    else delete this.#vars.TIMBERLINE_DISTANT;
     await this.start();
   }
 

@@ -1,7 +1,7 @@
 import { SignJWT } from "jose/jwt/sign";
 import { Agent, type Dispatcher, setGlobalDispatcher } from "undici";
 
-/** The cluster's `JWT_SECRET`. */
+/** The cluster's `TIMBERLINE_JWT_SECRET`. */
 export const SECRET = "a secret of at least thirty-two bytes";
 
 /** A long read, or a live reader, outlives its token. */

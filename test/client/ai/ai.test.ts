@@ -14,7 +14,7 @@ import { FakeModel, piecesIn } from "./fakes.ts";
 
 // `test/browser/ai` has the main cases, with the code of the guides. These are the races and the failures.
 
-const cluster = useCluster({ nodes: 1, vars: { SHARDS: "2" } });
+const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 let client: Timberline;
 beforeAll(() => {
   client = new Timberline({ url: cluster.url });

@@ -14,7 +14,7 @@ import { loadTab, type Tab } from "./tab.ts";
 
 // `differential.test.ts` has what one honest user does. These are the other tabs, the other users and the failures.
 
-const cluster = useCluster({ nodes: 1, vars: { SHARDS: "2" } });
+const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 
 const words = (delta: string): UIMessageChunk[] => [
   { type: "text-start", id: "0" },

@@ -1,4 +1,4 @@
-/** A Worker whose objects say where they start, and whose variable `JURISDICTION` a request can replace. */
+/** A Worker whose objects say where they start, and whose variable `TIMBERLINE_JURISDICTION` a request can replace. */
 
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
@@ -17,7 +17,11 @@ function report(kind: string, { id }: DurableObjectState): void {
 
 /** The objects get a wrong variable, so a test sees that they don't follow it. */
 function misled({ id }: DurableObjectState, env: Env): Env {
-  return { ...env, JURISDICTION: "", ...(id.jurisdiction === "us" && { REGIONS: "wnam,enam,enam" }) };
+  return {
+    ...env,
+    TIMBERLINE_JURISDICTION: "",
+    ...(id.jurisdiction === "us" && { TIMBERLINE_REGIONS: "wnam,enam,enam" }),
+  };
 }
 
 export class TimberlineNode extends Node {
@@ -47,7 +51,7 @@ export default {
     const [, id, path] = /\/outside\/(\d)(.*)/.exec(request.url) ?? [];
     if (path !== undefined) {
       const init = { method: "POST", body: await request.text() };
-      return env.NODES.getByName(`main/${id}`)
+      return env.TIMBERLINE_NODES.getByName(`main/${id}`)
         .fetch(`https://node${path}`, init)
         .catch(() => new Response(null));
     }

@@ -24,7 +24,8 @@ export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
   return path;
 }
 
-export const clusterWith = (shards: number): Harness => new Harness({ LOCAL: "on", SHARDS: `${shards}` });
+export const clusterWith = (shards: number): Harness =>
+  new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: `${shards}` });
 
 /** The first name with this beginning that belongs to the k-th of four shards. */
 export function nameIn(k: number, beginning: string): string {

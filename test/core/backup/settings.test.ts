@@ -25,7 +25,7 @@ const where = (isSet: (setting: Setting) => unknown) =>
   snakeCased(mapSettings((setting) => (isSet(setting) ? samples[setting.type] : setting.default)));
 
 test("each setting of the table is set, changed, inherited and restored as its row says", async () => {
-  const api = new Harness({ LOCAL: "on", PUBLIC_LOGS: "on" });
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_PUBLIC_LOGS: "on" });
   const put = async (name: string, json: object) =>
     (
       await api.send("PUT", `/v1/logs/${name}`, {

@@ -9,7 +9,7 @@ type NodeParts = ConstructorParameters<typeof Node>;
 /** It falls asleep soon, whatever the variable says. */
 export class TimberlineNode extends Node {
   constructor(ctx: NodeParts[0], env: NodeParts[1]) {
-    super(ctx, { ...env, SLEEP_AFTER_MS: "200" });
+    super(ctx, { ...env, TIMBERLINE_SLEEP_AFTER_MS: "200" });
   }
 }
 

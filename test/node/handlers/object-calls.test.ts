@@ -16,16 +16,17 @@ const callsOf = (shard: string, env: object) =>
     guard: (run) => run(),
   });
 
-it("the nodes of an earlier CLUSTER run no handlers", () => {
+it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
   declarations.push(handler);
   onTestFinished(() => void declarations.pop());
-  const runs = (shard: string) => callsOf(shard, { CLUSTER: "new" }).declarations.includes(handler);
+  const runs = (shard: string) =>
+    callsOf(shard, { TIMBERLINE_CLUSTER: "new" }).declarations.includes(handler);
   expect(["main", "main~8", "new", "new~8"].filter(runs)).toEqual(["new", "new~8"]);
 });
 
 describe("a call to a runner", () => {
   function resultOf(fetch: () => Promise<Response>): Promise<InvocationResult> {
-    const calls = callsOf("main", { RUNNERS: { idFromName: String, get: () => ({ fetch }) } });
+    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get: () => ({ fetch }) } });
     return new Promise((resolve) => calls.invoke(invocationOf([0]), 60_000, resolve));
   }
 

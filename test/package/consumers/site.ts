@@ -5,15 +5,15 @@ import { type Permissions, TimberlineNode, type TimberlineService, timberline } 
 export { TimberlineRunner } from "timberline";
 
 interface Env {
-  readonly NODES: DurableObjectNamespace;
-  readonly RUNNERS: DurableObjectNamespace;
+  readonly TIMBERLINE_NODES: DurableObjectNamespace;
+  readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
   readonly LOG: Service<typeof TimberlineService>;
   readonly ADMIN: string;
 }
 
 export class EuropeanNode extends TimberlineNode {
   constructor(ctx: DurableObjectState, env: Env) {
-    super(ctx, { ...env, LEADER_REGIONS: "weur" });
+    super(ctx, { ...env, TIMBERLINE_LEADER_REGIONS: "weur" });
   }
 }
 

@@ -7,7 +7,12 @@ export const regions = ["wnam", "enam", "weur", "eeur", "apac"] as const;
 
 /** The variables of the Worker. */
 export function varsOf({ regions, shards }: SplitPlan) {
-  return { LOCAL: "on", DISTANT: "on", REGIONS: regions.join(), SHARDS: String(shards) };
+  return {
+    TIMBERLINE_LOCAL: "on",
+    TIMBERLINE_DISTANT: "on",
+    TIMBERLINE_REGIONS: regions.join(),
+    TIMBERLINE_SHARDS: String(shards),
+  };
 }
 
 /** Handlers set alarms and wake shards, which could hide a fault. So every other seed runs without them. */
@@ -44,7 +49,7 @@ export function drawClusterPlan(seed: number): SplitPlan {
  */
 function drawPlainPlan(seed: number): SplitPlan {
   const random = new Random(seed ^ 0xc105);
-  const production = optionsFrom({ PLAN: random.pick(["free", "paid"]) });
+  const production = optionsFrom({ TIMBERLINE_PLAN: random.pick(["free", "paid"]) });
   const timeoutMs = production.electionTimeoutMs;
   const plan = drawPlan(seed, timeoutMs);
   const every = (timeouts: number, chance: number): number =>

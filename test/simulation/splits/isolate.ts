@@ -67,7 +67,7 @@ export class Isolate {
   async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | Problem> {
     const { scheduler, random, plan, coverage, timeoutMs, healed } = this.#world;
     const call: Call = {
-      env: { ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],
+      env: { TIMBERLINE_ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],
       nodes: this.#nodes,
       deadline: scheduler.now + waitMs + timeoutMs * (healed ? 20 : random.between(1, 6)),
       beganAt: null,

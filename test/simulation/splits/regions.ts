@@ -71,7 +71,11 @@ export async function inRegions(
   nodes: readonly Region[] = regions,
 ): Promise<void> {
   const drawn = drawSplitPlan(1);
-  const options = optionsFrom({ PLAN: "paid", LEADER_REGIONS: "wnam", FOLLOW_WRITERS: "off" });
+  const options = optionsFrom({
+    TIMBERLINE_PLAN: "paid",
+    TIMBERLINE_LEADER_REGIONS: "wnam",
+    TIMBERLINE_FOLLOW_WRITERS: "off",
+  });
   const world = new SplitWorld(1, false, {
     ...drawn,
     ...{ options, shards, regions: nodes, nodes: nodes.length, hasRelays: false, decay: null },

@@ -55,7 +55,7 @@ async function interrupting(url: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-const original = await start({ SHARDS: "2" });
+const original = await start({ TIMBERLINE_SHARDS: "2" });
 afterAll(async () => {
   await original.stop();
   rmSync(directory, { recursive: true });
@@ -79,7 +79,7 @@ beforeAll(async () => {
 }, 90_000);
 
 test("a handler keeps its start, pause, cursors, letters, outputs and ids in fewer shards", async () => {
-  await using copy = await start({ SHARDS: "1", FIXED: "yes" });
+  await using copy = await start({ TIMBERLINE_SHARDS: "1", FIXED: "yes" });
   await copy.run("restore", first, second);
   await copy.reaches({ status: "paused", lag: 2, deadLetters: 1 });
   await copy.client.log("closed").delete();
@@ -99,7 +99,7 @@ test("a handler keeps its start, pause, cursors, letters, outputs and ids in few
 });
 
 test("a handler waits during an interrupted restore, and a repeated one undoes nothing", async () => {
-  await using copy = await start({ SHARDS: "4", FIXED: "yes" });
+  await using copy = await start({ TIMBERLINE_SHARDS: "4", FIXED: "yes" });
   const interrupted = await copy.program.run("restore", first, "--url", await interrupting(copy.url));
   expect(interrupted.code).not.toBe(0);
   await copy.reaches({ status: "paused", lag: 1, deadLetters: 1 });

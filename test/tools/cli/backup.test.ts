@@ -35,7 +35,7 @@ async function run(...args: readonly string[]): Promise<string> {
 
 /** Starts an empty cluster of one node, which ends with the test. `at` points a command at it. */
 async function another(vars: Readonly<Record<string, string>> = {}) {
-  const { url, stop } = await startTimberline({ nodes: 1, vars: { CLUSTER: "another", ...vars } });
+  const { url, stop } = await startTimberline({ nodes: 1, vars: { TIMBERLINE_CLUSTER: "another", ...vars } });
   onTestFinished(stop);
   return { url, client: new Timberline({ url }), at: ["--url", url] as const };
 }
@@ -224,7 +224,10 @@ describe("a backup", () => {
 
   test("overwrites nothing, and can be restored twice, or one log under another name", async () => {
     const refused = await program.run("restore", path("whole"));
-    expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining("variable CLUSTER") });
+    expect(refused).toMatchObject({
+      code: 3,
+      stderr: expect.stringContaining("variable TIMBERLINE_CLUSTER"),
+    });
     expect(await program.run("restore", path("whole"), "--log", "fork")).toMatchObject({ code: 3 });
     for (let time = 0; time < 2; time += 1)
       await run("restore", path("whole"), "--log", "fork", "--as", "fork-again");
@@ -323,8 +326,8 @@ describe("a backup", () => {
 
   test("of four shards is restored into a cluster with two", async () => {
     const [from, into] = await Promise.all([
-      another({ CLUSTER: "four", SHARDS: "4" }),
-      another({ SHARDS: "2" }),
+      another({ TIMBERLINE_CLUSTER: "four", TIMBERLINE_SHARDS: "4" }),
+      another({ TIMBERLINE_SHARDS: "2" }),
     ]);
     const [four, two] = [from.client, into.client];
     // The source and its fork have names of different shards, in both clusters.

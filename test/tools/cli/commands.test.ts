@@ -8,7 +8,10 @@ import { Timberline } from "../../../src/client/timberline.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
 
-const secrets = { ADMIN_TOKEN: "an-admin-token", JWT_SECRET: "a secret of thirty-two characters" };
+const secrets = {
+  TIMBERLINE_ADMIN_TOKEN: "an-admin-token",
+  TIMBERLINE_JWT_SECRET: "a secret of thirty-two characters",
+};
 const cluster = useCluster({ vars: secrets });
 let program: Program;
 
@@ -16,10 +19,10 @@ let program: Program;
 const withToken = (token: string): Program =>
   new Program(cluster.directory, { TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: token });
 
-const client = (): Timberline => new Timberline({ url: cluster.url, token: secrets.ADMIN_TOKEN });
+const client = (): Timberline => new Timberline({ url: cluster.url, token: secrets.TIMBERLINE_ADMIN_TOKEN });
 
 beforeAll(() => {
-  program = withToken(secrets.ADMIN_TOKEN);
+  program = withToken(secrets.TIMBERLINE_ADMIN_TOKEN);
 });
 
 async function jsonOf(...args: readonly string[]): Promise<unknown> {
@@ -88,7 +91,7 @@ describe("logs", () => {
     await client().log("seen/by-all").create({ public: true });
     await client().log("seen/by-few").create();
     const onTerminal = new Program(cluster.directory, {
-      ...{ TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: secrets.ADMIN_TOKEN },
+      ...{ TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: secrets.TIMBERLINE_ADMIN_TOKEN },
       NODE_OPTIONS: "--import=data:text/javascript,process.stdout.isTTY=true",
     });
     expect((await onTerminal.run("logs", "ls", "seen/")).stdout).toBe("seen/by-all  (public)\nseen/by-few\n");
@@ -111,7 +114,10 @@ test("consumers are made, shown and deleted", async () => {
   const lease = { holder: "\u001b[2Jme", ttl_ms: 60_000 };
   await fetch(`${cluster.url}/v1/logs/work/consumers/mailing`, {
     method: "PUT",
-    headers: { "Content-Type": "application/json", Authorization: `Bearer ${secrets.ADMIN_TOKEN}` },
+    headers: {
+      "Content-Type": "application/json",
+      Authorization: `Bearer ${secrets.TIMBERLINE_ADMIN_TOKEN}`,
+    },
     body: JSON.stringify({ lease }),
   });
   for (const args of [["ls"], ["get", "mailing"]])
@@ -209,7 +215,7 @@ describe("with a lost majority", () => {
 
 describe("tokens", () => {
   test("allow what they were made for, and say so", async () => {
-    const signer = new Program(cluster.directory, { JWT_SECRET: secrets.JWT_SECRET });
+    const signer = new Program(cluster.directory, { TIMBERLINE_JWT_SECRET: secrets.TIMBERLINE_JWT_SECRET });
     const made = await signer.run(
       "token",
       "create",
@@ -262,7 +268,7 @@ describe("tokens", () => {
     });
     expect(doctor.code).toBe(1);
     const unsigned = await withToken("").run("token", "create", "read");
-    expect(unsigned).toMatchObject({ code: 1, stderr: expect.stringContaining("set JWT_SECRET") });
+    expect(unsigned).toMatchObject({ code: 1, stderr: expect.stringContaining("set TIMBERLINE_JWT_SECRET") });
     const weak = await program.pipe("short", "token", "create", "read", "--secret-stdin");
     expect(weak).toMatchObject({ stdout: "", stderr: expect.stringContaining("can be guessed") });
   });
@@ -273,7 +279,7 @@ test("a context keeps an address with its token, for its owner alone, and sends 
   mkdirSync(settings);
   const bare = new Program(settings);
   const added = await bare.pipe(
-    secrets.ADMIN_TOKEN,
+    secrets.TIMBERLINE_ADMIN_TOKEN,
     "context",
     "add",
     "here",
@@ -284,7 +290,7 @@ test("a context keeps an address with its token, for its owner alone, and sends 
   expect(added).toMatchObject({ code: 0, stdout: expect.stringMatching(/^\* +here .* yes$/m) });
   const file = join(settings, "timberline", "config.json");
   expect(statSync(file).mode & 0o777).toBe(0o600);
-  expect(readFileSync(file, "utf8")).toContain(secrets.ADMIN_TOKEN);
+  expect(readFileSync(file, "utf8")).toContain(secrets.TIMBERLINE_ADMIN_TOKEN);
   expect((await bare.run("logs", "ls")).code).toBe(0);
   expect((await bare.run("logs", "ls", "--url", cluster.url)).stderr).toContain("TIMBERLINE_TOKEN");
   const other = new Program(settings, { TIMBERLINE_TOKEN: "wrong" });

@@ -12,7 +12,7 @@ const patience = { timeout: 30_000 };
 
 /** Starts the shop's Worker, or with `{}` one without handlers, on the same data. */
 async function startShop(code: { readonly worker?: string; readonly path?: string }) {
-  const vars = { SHARDS: "2", ...(code.worker && { CURRENCY: "EUR" }) };
+  const vars = { TIMBERLINE_SHARDS: "2", ...(code.worker && { CURRENCY: "EUR" }) };
   const cluster = await startTimberline({ ...code, data: join(directory, "data"), token: "t", vars });
   const client = new Timberline({ url: cluster.url, token: "t" });
   const program = new Program(directory, { TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: "t" });

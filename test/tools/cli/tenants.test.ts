@@ -7,17 +7,17 @@ import { startTimberline } from "../../../src/tools/testing.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Program } from "./program.ts";
 
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32) };
+const vars = { TIMBERLINE_ADMIN_TOKEN: "admin", TIMBERLINE_JWT_SECRET: "s".repeat(32) };
 const cluster = useCluster({ vars });
 let program: Program;
 let admin: Timberline;
 beforeAll(() => {
   program = new Program(cluster.directory, {
     TIMBERLINE_URL: cluster.url,
-    TIMBERLINE_TOKEN: vars.ADMIN_TOKEN,
+    TIMBERLINE_TOKEN: vars.TIMBERLINE_ADMIN_TOKEN,
     ...vars,
   });
-  admin = new Timberline({ url: cluster.url, token: vars.ADMIN_TOKEN });
+  admin = new Timberline({ url: cluster.url, token: vars.TIMBERLINE_ADMIN_TOKEN });
 });
 
 async function run(...args: readonly string[]): Promise<string> {
@@ -29,7 +29,7 @@ async function run(...args: readonly string[]): Promise<string> {
 const tokenOf = (prefix: string, limits?: object): Promise<string> =>
   new SignJWT({ actions: ["read", "append", "admin"], prefix, limits })
     .setProtectedHeader({ alg: "HS256" })
-    .sign(new TextEncoder().encode(vars.JWT_SECRET));
+    .sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET));
 
 const clientOf = (token: string): Timberline => new Timberline({ url: cluster.url, token });
 const problem = (kind: string) => ({ problem: { kind } });

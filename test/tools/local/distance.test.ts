@@ -6,7 +6,7 @@ import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { untilServed } from "../../../src/tools/local/requests.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
-const cluster = useCluster({ vars: { DISTANT: "on" } });
+const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
 
 /** No node is in eeur. The nearest one is in weur. */
 const headers = { [regionHeader]: "eeur" };

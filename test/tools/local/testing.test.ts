@@ -9,7 +9,10 @@ test("a test's cluster loses its leader and moves leadership on request, and sto
   let address = "";
   {
     // A busy machine must not cause an election.
-    await using timberline = await startTimberline({ token: "t", vars: { ELECTION_TIMEOUT_MS: "2000" } });
+    await using timberline = await startTimberline({
+      token: "t",
+      vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: "2000" },
+    });
     address = timberline.url;
     const status = async () => {
       const response = await fetch(`${address}/v1/cluster`, { headers: { Authorization: "Bearer t" } });
@@ -30,9 +33,11 @@ test("a token protects the buckets on all ports of a cluster", async () => {
   const started = vi.spyOn(Miniflare.prototype, "unsafeGetDirectURL");
   await using _timberline = await startTimberline({ nodes: 1, token: "t" });
   const [miniflare] = started.mock.contexts as Miniflare[];
-  const bucket = await miniflare?.getR2Bucket("ARCHIVE");
+  const bucket = await miniflare?.getR2Bucket("TIMBERLINE_ARCHIVE");
   await bucket?.put("segment", "records");
-  const answer = await fetch(new URL("/cdn-cgi/local/r2/public/ARCHIVE/segment", await miniflare?.ready));
+  const answer = await fetch(
+    new URL("/cdn-cgi/local/r2/public/TIMBERLINE_ARCHIVE/segment", await miniflare?.ready),
+  );
   expect(answer.status).toBeGreaterThanOrEqual(400);
   expect(await answer.text()).not.toContain("records");
 });
@@ -53,12 +58,12 @@ test("a test's logs survive in a directory of its own", async () => {
   rmSync(data, { recursive: true });
 });
 
-test("another CLUSTER in the same directory begins empty, and leaves the old cluster as it is", async () => {
+test("another TIMBERLINE_CLUSTER in the same directory begins empty, and leaves the old cluster as it is", async () => {
   const data = mkdtempSync(join(tmpdir(), "timberline-testing-"));
   onTestFinished(() => rmSync(data, { recursive: true }));
   /** Starts the cluster of this name, and creates a log. 201: it is new. */
-  const create = async (CLUSTER: string): Promise<number> => {
-    await using timberline = await startTimberline({ nodes: 1, data, vars: { CLUSTER } });
+  const create = async (TIMBERLINE_CLUSTER: string): Promise<number> => {
+    await using timberline = await startTimberline({ nodes: 1, data, vars: { TIMBERLINE_CLUSTER } });
     return (await fetch(`${timberline.url}/v1/logs/orders`, { method: "PUT" })).status;
   };
   expect([await create("main"), await create("again"), await create("main")]).toEqual([201, 201, 200]);
@@ -67,7 +72,7 @@ test("another CLUSTER in the same directory begins empty, and leaves the old clu
 test("a cluster that nobody could create says so at once, and its directory is removed", async () => {
   const temporary = mkdtempSync(join(tmpdir(), "timberline-testing-"));
   vi.stubEnv("TMPDIR", temporary);
-  await expect(startTimberline({ nodes: 1, vars: { JWT_SECRET: "s" } })).rejects.toThrow("401");
+  await expect(startTimberline({ nodes: 1, vars: { TIMBERLINE_JWT_SECRET: "s" } })).rejects.toThrow("401");
   await expect(startTimberline({ vars: { CORS_ORIGIN: "*" } })).rejects.toThrow(
     "CORS_ORIGIN is not a variable",
   );

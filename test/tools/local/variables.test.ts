@@ -34,7 +34,9 @@ test("the Worker reads these variables and no others, but for the switch of a lo
     ...namesIn(read("src/protocol/platform/node-options.ts"), /^ {2}([A-Z_]+)[:,]/gm),
     ...namesIn(read("src/protocol/auth/asks-for-token.ts"), /"([A-Z_]+)"/g),
   ];
-  expect(new Set(declarations)).toEqual(new Set([...variableNames, "LOCAL", "DISTANT"]));
+  expect(new Set(declarations)).toEqual(
+    new Set([...variableNames, "TIMBERLINE_LOCAL", "TIMBERLINE_DISTANT"]),
+  );
 });
 
 test("without variables, a node behaves as the reference says", () => {
@@ -53,7 +55,7 @@ test.each(["wrangler.toml", "templates/project/wrangler.toml"])(
 test("the button that deploys explains each variable that it asks for", () => {
   const vars = varsIn("wrangler.toml");
   const explained = Object.keys(JSON.parse(read("package.json")).cloudflare.bindings);
-  expect(new Set(explained)).toEqual(new Set(["ADMIN_TOKEN", ...Object.keys(vars)]));
+  expect(new Set(explained)).toEqual(new Set(["TIMBERLINE_ADMIN_TOKEN", ...Object.keys(vars)]));
 });
 
 test("nothing that users read names a knob for tests", () => {

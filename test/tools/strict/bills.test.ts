@@ -8,7 +8,9 @@ import type { Usage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { appendText, createLog, send } from "../../cluster/requests.ts";
 
-const cluster = useCluster({ vars: { ELECTION_TIMEOUT_MS: "1500", HEARTBEAT_MS: "500" } });
+const cluster = useCluster({
+  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: "1500", TIMBERLINE_HEARTBEAT_MS: "500" },
+});
 
 const patience = { interval: 200, timeout: 60_000 };
 const status = () => new Timberline({ url: cluster.url }).cluster().status();

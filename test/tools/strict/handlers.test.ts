@@ -12,11 +12,11 @@ import { range } from "../../core/handlers/records.ts";
 
 // A busy machine must not cause an election, which would repeat a call.
 const vars = {
-  PLAN: "free",
-  SHARDS: "2",
-  ELECTION_TIMEOUT_MS: "5000",
-  HEARTBEAT_MS: "500",
-  FOLLOW_WRITERS: "off",
+  TIMBERLINE_PLAN: "free",
+  TIMBERLINE_SHARDS: "2",
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "5000",
+  TIMBERLINE_HEARTBEAT_MS: "500",
+  TIMBERLINE_FOLLOW_WRITERS: "off",
 };
 const entryPoint = fileURLToPath(new URL("worker/handlers.ts", import.meta.url));
 const cluster = useCluster({ entryPoint, vars, strict: { plan: "free" }, onLog: () => {} });

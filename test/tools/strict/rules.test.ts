@@ -17,7 +17,7 @@ const { url, stop } = await startRuntime({
   script: await bundleWorker(join(import.meta.dirname, "worker/worker.ts")),
   objects: { OBJECTS: "Offender" },
   buckets: ["BUCKET"],
-  vars: { ADMIN_TOKEN: "secret" },
+  vars: { TIMBERLINE_ADMIN_TOKEN: "secret" },
   data,
   port: 0,
   onLog: ({ message }) => logged.push(message),

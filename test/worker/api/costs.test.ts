@@ -57,7 +57,7 @@ test("an expression that looks at each pair of characters is noticed", async () 
 // biome-ignore lint/suspicious/noExplicitAny: a part of the document, of any shape
 type Schema = any;
 
-const harness = new Harness({ ADMIN_TOKEN: "secret", JWT_SECRET: "another secret" });
+const harness = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret", TIMBERLINE_JWT_SECRET: "another secret" });
 const admin = { Authorization: "Bearer secret" };
 
 async function send(method: string, path: string, init: RequestInit = {}): Promise<number> {

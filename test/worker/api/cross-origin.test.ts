@@ -3,7 +3,10 @@ import { type Answered, Harness, problem, type Vars } from "./harness.ts";
 
 const ours = "https://app.example";
 const others = "https://other.example";
-const secured: Vars = { ADMIN_TOKEN: "t", CORS_ORIGINS: `${ours},http://localhost:3000` };
+const secured: Vars = {
+  TIMBERLINE_ADMIN_TOKEN: "t",
+  TIMBERLINE_CORS_ORIGINS: `${ours},http://localhost:3000`,
+};
 const bearer = { Authorization: "Bearer t" };
 
 /** The API of a cluster that has all that routes need. */
@@ -51,7 +54,7 @@ test("the routes are those of all APIs", () => {
   expect(paths).toEqual(expect.arrayContaining(sample));
 });
 
-describe.each(paths)("with CORS_ORIGINS, %s", (path) => {
+describe.each(paths)("with TIMBERLINE_CORS_ORIGINS, %s", (path) => {
   const taken = routes.filter(([, other]) => other === path).map(([method]) => method);
   const methods = [...new Set(taken.flatMap((method) => (method === "GET" ? ["GET", "HEAD"] : [method])))];
 
@@ -95,11 +98,11 @@ describe.each(paths)("with CORS_ORIGINS, %s", (path) => {
   });
 });
 
-describe("without CORS_ORIGINS", () => {
+describe("without TIMBERLINE_CORS_ORIGINS", () => {
   const native = routes.filter(([, path]) => !path.includes("/stream/"));
 
   test("the native API is for no page", async () => {
-    const api = served({ ADMIN_TOKEN: "t" });
+    const api = served({ TIMBERLINE_ADMIN_TOKEN: "t" });
     for (const [method, path] of native) {
       const answers = [
         await preflight(api, method, path),
@@ -115,7 +118,7 @@ describe("without CORS_ORIGINS", () => {
   });
 
   test("Durable Streams are for all", async () => {
-    const api = served({ ADMIN_TOKEN: "t" });
+    const api = served({ TIMBERLINE_ADMIN_TOKEN: "t" });
     for (const [method, path] of routes.filter((route) => !native.includes(route))) {
       for (const answer of [await preflight(api, method, path), await fromPage(api, method, path)]) {
         expect(answer.headers.get("Access-Control-Allow-Origin")).toBe("*");
@@ -125,8 +128,8 @@ describe("without CORS_ORIGINS", () => {
   });
 });
 
-test("CORS_ORIGINS=* is for all, and the same for each", async () => {
-  const api = served({ ADMIN_TOKEN: "t", CORS_ORIGINS: "*" });
+test("TIMBERLINE_CORS_ORIGINS=* is for all, and the same for each", async () => {
+  const api = served({ TIMBERLINE_ADMIN_TOKEN: "t", TIMBERLINE_CORS_ORIGINS: "*" });
   for (const [method, path] of routes) {
     for (const answer of [await preflight(api, method, path), await api.send(method, path)]) {
       expect(answer.headers.get("Access-Control-Allow-Origin")).toBe("*");
@@ -176,7 +179,7 @@ describe("what the document names", () => {
   });
 });
 
-describe("a page of an origin of CORS_ORIGINS can read", () => {
+describe("a page of an origin of TIMBERLINE_CORS_ORIGINS can read", () => {
   async function withRecords(): Promise<Harness> {
     const api = served();
     await api.send("PUT", "/v1/logs/a", { headers: bearer });

@@ -7,7 +7,7 @@ const foreign = "https://evil.example";
 const simple = { "Content-Type": "text/plain" };
 
 async function local(vars: Vars = {}): Promise<Harness> {
-  const api = new Harness({ LOCAL: "on", ...vars });
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", ...vars });
   await api.send("PUT", "/v1/logs/a", { headers: { Authorization: "Bearer t" } });
   return api;
 }
@@ -26,7 +26,7 @@ describe("a local cluster without a secret", () => {
       const api = await local();
       const answer = await append(api, origin);
       expect(answer).toMatchObject(problem(403, "origin-refused"));
-      expect(answer.json.detail).toContain(`Put ${origin} into CORS_ORIGINS`);
+      expect(answer.json.detail).toContain(`Put ${origin} into TIMBERLINE_CORS_ORIGINS`);
       expect(await tail(api)).toBe(0);
     },
   );
@@ -72,7 +72,7 @@ describe("a local cluster without a secret", () => {
       const api = await local();
       const answer = await api.at(host).send("GET", "/v1/logs/a");
       expect(answer).toMatchObject(problem(403, "origin-refused"));
-      expect(answer.json.detail).toMatch(/To use that name, set ADMIN_TOKEN\.$/);
+      expect(answer.json.detail).toMatch(/To use that name, set TIMBERLINE_ADMIN_TOKEN\.$/);
     },
   );
 
@@ -96,10 +96,12 @@ describe("a local cluster without a secret", () => {
     },
   );
 
-  test("takes what pages of CORS_ORIGINS send, but is not reached by their names", async () => {
-    const vars = { CORS_ORIGINS: foreign };
+  test("takes what pages of TIMBERLINE_CORS_ORIGINS send, but is not reached by their names", async () => {
+    const vars = { TIMBERLINE_CORS_ORIGINS: foreign };
     expect(await append(await local(vars), foreign)).toMatchObject({ status: 200 });
-    expect(await append(await local({ CORS_ORIGINS: "*" }), "null")).toMatchObject({ status: 200 });
+    expect(await append(await local({ TIMBERLINE_CORS_ORIGINS: "*" }), "null")).toMatchObject({
+      status: 200,
+    });
     expect(await (await local(vars)).at(foreign).send("GET", "/v1/logs/a")).toMatchObject({ status: 403 });
     expect(await append(await local(vars), "https://other.example")).toMatchObject(
       problem(403, "origin-refused"),
@@ -113,7 +115,7 @@ describe("a local cluster without a secret", () => {
   });
 });
 
-test.each([{ LOCAL: "on", ADMIN_TOKEN: "t" }, { ADMIN_TOKEN: "t" }])(
+test.each([{ TIMBERLINE_LOCAL: "on", TIMBERLINE_ADMIN_TOKEN: "t" }, { TIMBERLINE_ADMIN_TOKEN: "t" }])(
   "if a token is needed, the token decides, and not the page: %j",
   async (vars) => {
     const api = await local(vars);

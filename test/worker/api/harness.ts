@@ -12,7 +12,7 @@ import { expectDocumented } from "./documented-problems.ts";
 import { FakeNodes } from "./fake-nodes.ts";
 
 /** What a test sets of the environment. */
-export type Vars = Partial<Omit<Env, "NODES">>;
+export type Vars = Partial<Omit<Env, "TIMBERLINE_NODES">>;
 
 /** A request, and where it entered the platform. */
 type Init = Omit<RequestInit, "cf"> & { readonly cf?: unknown };
@@ -40,7 +40,7 @@ export class Harness {
   readonly #vars: Vars;
   #app: Pick<Hono<AppEnv>, "fetch" | "request" | "routes">;
 
-  constructor(vars: Vars = { LOCAL: "on" }) {
+  constructor(vars: Vars = { TIMBERLINE_LOCAL: "on" }) {
     this.#vars = vars;
     const api = createApi({
       nodes: () => this.nodes,

@@ -57,14 +57,14 @@ const app = createWholeApp(createApi(world));
 
 async function send(method: string, path: string, type: string, body: BodyInit): Promise<number> {
   const request = new Request(`http://localhost${path}`, { method, headers: { "Content-Type": type }, body });
-  const response = await app.fetch(request, { LOCAL: "on" } as Env);
+  const response = await app.fetch(request, { TIMBERLINE_LOCAL: "on" } as Env);
   await response.body?.cancel();
   return response.status;
 }
 
 /** Takes the first piece of an answer: a page is one piece, and so are the first events of a stream. */
 async function read(path: string, accept: string): Promise<number> {
-  const response = await app.request(path, { headers: { Accept: accept } }, { LOCAL: "on" });
+  const response = await app.request(path, { headers: { Accept: accept } }, { TIMBERLINE_LOCAL: "on" });
   const reader = response.body?.getReader();
   await reader?.read();
   await reader?.cancel();
@@ -73,7 +73,7 @@ async function read(path: string, accept: string): Promise<number> {
 
 /** Reads an answer to its end, and keeps none of it. Returns its length, bytes. */
 async function drain(path: string): Promise<number> {
-  const response = await app.request(path, {}, { LOCAL: "on" });
+  const response = await app.request(path, {}, { TIMBERLINE_LOCAL: "on" });
   assert.equal(response.status, 200);
   let bytes = 0;
   for await (const { length } of response.body ?? []) bytes += length;

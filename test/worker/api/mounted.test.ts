@@ -75,7 +75,7 @@ test("without variables, the cluster is where wrangler.toml says", async () => {
   const api = new Harness();
   await api.bootstrap();
   const regions = [...api.nodes.touched.values()];
-  expect(readFileSync("wrangler.toml", "utf8")).toContain(`REGIONS = "${regions.join(",")}"`);
+  expect(readFileSync("wrangler.toml", "utf8")).toContain(`TIMBERLINE_REGIONS = "${regions.join(",")}"`);
 });
 
 describe("with a login of the site", () => {
@@ -83,7 +83,7 @@ describe("with a login of the site", () => {
   function site(callers: Readonly<Record<string, Permissions>>, more: TimberlineOptions<Vars> = {}): Harness {
     const authorize = ({ headers }: Request) =>
       callers[headers.get("Cookie") ?? headers.get("Authorization") ?? ""] ?? null;
-    const api = new Harness({ ADMIN_TOKEN: "t" }).within("/log", { authorize, ...more });
+    const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "t" }).within("/log", { authorize, ...more });
     api.nodes.sockets.length = 0;
     return api;
   }
@@ -112,7 +112,7 @@ describe("with a login of the site", () => {
     expect((await put(broken, "t")).status).toBe(201);
     expect(await put(site({}), "other")).toMatchObject({
       status: 401,
-      json: { detail: expect.stringMatching(/`authorize`.*ADMIN_TOKEN/) },
+      json: { detail: expect.stringMatching(/`authorize`.*TIMBERLINE_ADMIN_TOKEN/) },
     });
     const inQuery = await site({}).request("GET", "/log/v1/sessions?access_token=t", { headers: upgrade });
     expect(inQuery.status).toBe(403);
@@ -184,7 +184,7 @@ describe("with a login of the site", () => {
   test("if it fails, nobody is admitted", async () => {
     const log = vi.spyOn(console, "error").mockReturnValue();
     const authorize = () => Promise.reject(new Error("the database is down"));
-    const api = new Harness({ LOCAL: "on" }).within("/", { authorize });
+    const api = new Harness({ TIMBERLINE_LOCAL: "on" }).within("/", { authorize });
     expect((await api.send("PUT", "/v1/logs/a")).status).toBe(500);
     expect(api.nodes.touched.size).toBe(0);
     expect(log).toHaveBeenCalled();

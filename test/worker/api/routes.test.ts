@@ -144,7 +144,7 @@ describe("health", () => {
       return (await api.send("GET", "/readyz")).status;
     };
     beforeEach(async () => {
-      api = new Harness({ ADMIN_TOKEN: "secret" });
+      api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" });
     });
 
     test("once a leader serves", async () => {
@@ -199,7 +199,7 @@ describe("a local crash", () => {
   test("is for local clusters only", async () => {
     expect(await api.send("POST", "/v1/local/nodes/2/abort")).toMatchObject({ status: 204 });
     expect(api.nodes.aborted).toEqual([2]);
-    const deployed = new Harness({ ADMIN_TOKEN: "t" });
+    const deployed = new Harness({ TIMBERLINE_ADMIN_TOKEN: "t" });
     const headers = { Authorization: "Bearer t" };
     const answer = await deployed.send("POST", "/v1/local/nodes/2/abort", { headers });
     expect(answer).toMatchObject(problem(404, "route-not-found"));

@@ -9,18 +9,23 @@ import { Admission } from "../../../src/worker/http/admission.ts";
 import type { AppEnv } from "../../../src/worker/http/request-context.ts";
 import { Harness, problem, withLog } from "../api/harness.ts";
 
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };
+const vars = { TIMBERLINE_ADMIN_TOKEN: "admin", TIMBERLINE_JWT_SECRET: "secret" };
 const admin = { Authorization: "Bearer admin" };
 const nested = "[".repeat(200_000);
 
 async function tenant(prefix: string): Promise<Record<string, string>> {
   const token = new SignJWT({ actions: ["append"], prefix }).setProtectedHeader({ alg: "HS256" });
-  return { Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.JWT_SECRET))}` };
+  return {
+    Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET))}`,
+  };
 }
 
 /** A Worker to which tenant a has sent a large body that reached no node. */
-async function afterLargeBody(headers: Record<string, string>, TENANT_QUOTA = "0.005"): Promise<Harness> {
-  const api = new Harness({ ...vars, TENANT_QUOTA });
+async function afterLargeBody(
+  headers: Record<string, string>,
+  TIMBERLINE_TENANT_QUOTA = "0.005",
+): Promise<Harness> {
+  const api = new Harness({ ...vars, TIMBERLINE_TENANT_QUOTA });
   for (const log of ["a", "b"]) await api.send("PUT", `/v1/logs/${log}`, { headers: admin });
   expect(await api.append("a", nested, { ...(await tenant("a")), ...headers })).toMatchObject({
     status: 400,
@@ -97,7 +102,7 @@ describe("an anonymous reader", () => {
 
   /** Reads a public page of 1 MB. The clock stands still, as if all requests came at once. */
   async function publicPage() {
-    const api = new Harness({ ...vars, PUBLIC_LOGS: "on", TENANT_QUOTA: "0.05" });
+    const api = new Harness({ ...vars, TIMBERLINE_PUBLIC_LOGS: "on", TIMBERLINE_TENANT_QUOTA: "0.05" });
     await api.sendJson("PUT", "/v1/logs/a", { public: true }, admin);
     await api.append("a", "x".repeat(1_000_000), { ...admin, "Content-Type": "text/plain" });
     Object.defineProperty(api, "now", { get: () => 0, set: () => {} });

@@ -3,8 +3,8 @@ import { describe, expect, test, vi } from "vitest";
 import { CLOCK_TOLERANCE_S } from "../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, type Vars } from "../api/harness.ts";
 
-const ADMIN_TOKEN = "an-admin-token";
-const JWT_SECRET = "a-secret";
+const TIMBERLINE_ADMIN_TOKEN = "an-admin-token";
+const TIMBERLINE_JWT_SECRET = "a-secret";
 const all = ["read", "append", "admin"];
 
 // It stands still: a token that has just expired is not an old one, however slow the tests are.
@@ -12,18 +12,19 @@ vi.useFakeTimers({ toFake: ["Date"] });
 const now = Math.floor(Date.now() / 1_000);
 
 const as = (token: string) => ({ Authorization: `Bearer ${token}` });
-const admin = as(ADMIN_TOKEN);
+const admin = as(TIMBERLINE_ADMIN_TOKEN);
 const refused = problem(401, "unauthorized");
 const forbidden = problem(403, "forbidden");
 
-async function withLogs(vars: Vars = { ADMIN_TOKEN, JWT_SECRET }): Promise<Harness> {
+async function withLogs(vars: Vars = { TIMBERLINE_ADMIN_TOKEN, TIMBERLINE_JWT_SECRET }): Promise<Harness> {
   const api = new Harness(vars);
   for (const log of ["a%2Fx", "b"]) await api.send("PUT", `/v1/logs/${log}`, { headers: admin });
   return api;
 }
 
 const claims = (more: Record<string, unknown> = {}) => ({ actions: all, prefix: "", ...more });
-const bearer = async (more?: Record<string, unknown>) => as(await sign(claims(more), JWT_SECRET, "HS256"));
+const bearer = async (more?: Record<string, unknown>) =>
+  as(await sign(claims(more), TIMBERLINE_JWT_SECRET, "HS256"));
 
 describe("without a secret", () => {
   const routes: readonly [string, string][] = [
@@ -49,18 +50,24 @@ describe("without a secret", () => {
   ];
 
   test.each(routes)("%s %s is refused, and touches no node", async (method, path) => {
-    for (const vars of [{}, { ADMIN_TOKEN: "", JWT_SECRET: "" }, { LOCAL: "off" }, { LOCAL: "1" }]) {
+    for (const vars of [
+      {},
+      { TIMBERLINE_ADMIN_TOKEN: "", TIMBERLINE_JWT_SECRET: "" },
+      { TIMBERLINE_LOCAL: "off" },
+      { TIMBERLINE_LOCAL: "1" },
+    ]) {
       const api = new Harness(vars);
       const answer = await api.send(method, path, { headers: as("") });
       expect(answer.status).toBe(500);
-      if (method !== "HEAD") expect(answer.json.detail).toContain("wrangler secret put ADMIN_TOKEN");
+      if (method !== "HEAD")
+        expect(answer.json.detail).toContain("wrangler secret put TIMBERLINE_ADMIN_TOKEN");
       expect(answer.headers.get("Retry-After")).toBeNull();
       expect(api.nodes.touched.size).toBe(0);
     }
   });
 
   test.each(routes)("%s %s is refused without a token", async (method, path) => {
-    const api = new Harness({ ADMIN_TOKEN });
+    const api = new Harness({ TIMBERLINE_ADMIN_TOKEN });
     const answer = await api.send(method, path);
     expect([answer.status, answer.headers.get("WWW-Authenticate")]).toEqual([401, "Bearer"]);
     expect(api.nodes.touched.size).toBe(0);
@@ -72,15 +79,17 @@ describe("without a secret", () => {
   });
 
   test("everything is allowed in a local cluster only", async () => {
-    expect((await new Harness({ LOCAL: "on" }).send("PUT", "/v1/logs/a")).status).toBe(201);
-    expect(await new Harness({ LOCAL: "on", ADMIN_TOKEN }).send("PUT", "/v1/logs/a")).toMatchObject(refused);
+    expect((await new Harness({ TIMBERLINE_LOCAL: "on" }).send("PUT", "/v1/logs/a")).status).toBe(201);
+    expect(
+      await new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_ADMIN_TOKEN }).send("PUT", "/v1/logs/a"),
+    ).toMatchObject(refused);
   });
 });
 
 describe("the admin token", () => {
   test("may do everything", async () => {
-    const api = await withLogs({ ADMIN_TOKEN });
-    const headers = { Authorization: `bearer  ${ADMIN_TOKEN}` };
+    const api = await withLogs({ TIMBERLINE_ADMIN_TOKEN });
+    const headers = { Authorization: `bearer  ${TIMBERLINE_ADMIN_TOKEN}` };
     expect((await api.send("GET", "/v1/cluster", { headers })).status).toBe(200);
   });
 
@@ -88,15 +97,15 @@ describe("the admin token", () => {
     "",
     "Bearer",
     "Bearer ",
-    `Basic ${ADMIN_TOKEN}`,
-    ADMIN_TOKEN,
-    `Bearer ${ADMIN_TOKEN}x`,
-    `Bearer ${ADMIN_TOKEN.slice(1)}`,
-    `Bearer ${ADMIN_TOKEN} x`,
-    `Bearer ${ADMIN_TOKEN}, Bearer ${ADMIN_TOKEN}`,
+    `Basic ${TIMBERLINE_ADMIN_TOKEN}`,
+    TIMBERLINE_ADMIN_TOKEN,
+    `Bearer ${TIMBERLINE_ADMIN_TOKEN}x`,
+    `Bearer ${TIMBERLINE_ADMIN_TOKEN.slice(1)}`,
+    `Bearer ${TIMBERLINE_ADMIN_TOKEN} x`,
+    `Bearer ${TIMBERLINE_ADMIN_TOKEN}, Bearer ${TIMBERLINE_ADMIN_TOKEN}`,
     "Bearer undefined",
   ])("is not %j", async (Authorization) => {
-    const api = new Harness({ ADMIN_TOKEN });
+    const api = new Harness({ TIMBERLINE_ADMIN_TOKEN });
     expect(await api.send("GET", "/v1/logs", { headers: { Authorization } })).toMatchObject(refused);
   });
 });
@@ -131,7 +140,7 @@ describe("a signed token", () => {
     ["POST", "/h/dead-letters/dismiss", "admin"],
     ["DELETE", "/h", "admin"],
   ])("may %s /v1/handlers%s only with %s on all logs", async (method, path, action) => {
-    const api = new Harness({ JWT_SECRET });
+    const api = new Harness({ TIMBERLINE_JWT_SECRET });
     // The query is checked after the token, so its refusal shows that the token has passed.
     const send = async (grant: Record<string, unknown>) =>
       api.send(method, `/v1/handlers${path}?log=h&timeout_ms=0`, { headers: await bearer(grant) });
@@ -233,10 +242,10 @@ describe("a signed token", () => {
   test("of another key, algorithm or of none is refused", async () => {
     const api = await withLogs();
     const encode = (part: unknown) => Buffer.from(JSON.stringify(part)).toString("base64url");
-    const [header, payload, signature] = (await sign(claims(), JWT_SECRET, "HS256")).split(".");
+    const [header, payload, signature] = (await sign(claims(), TIMBERLINE_JWT_SECRET, "HS256")).split(".");
     const forged = [
       await sign(claims(), "another-secret", "HS256"),
-      await sign(claims(), JWT_SECRET, "HS512"),
+      await sign(claims(), TIMBERLINE_JWT_SECRET, "HS512"),
       `${encode({ alg: "none", typ: "JWT" })}.${payload}.`,
       `${encode({ alg: "none", typ: "JWT" })}.${payload}.${signature}`,
       `${encode({ alg: "HS512", typ: "JWT" })}.${payload}.${signature}`,
@@ -252,7 +261,7 @@ describe("a signed token", () => {
   });
 
   test("is refused where only an admin token is configured", async () => {
-    const api = await withLogs({ ADMIN_TOKEN });
+    const api = await withLogs({ TIMBERLINE_ADMIN_TOKEN });
     expect(await api.send("GET", "/v1/logs", { headers: await bearer() })).toMatchObject(refused);
     const unsigned = as(await sign(claims(), "undefined", "HS256"));
     expect(await api.send("GET", "/v1/logs", { headers: unsigned })).toMatchObject(refused);

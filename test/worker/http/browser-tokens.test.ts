@@ -3,8 +3,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { CLOCK_TOLERANCE_S } from "../../../src/worker/auth/signed-token.ts";
 import { Harness, problem } from "../api/harness.ts";
 
-const ADMIN_TOKEN = "an-admin-token";
-const JWT_SECRET = "a-secret";
+const TIMBERLINE_ADMIN_TOKEN = "an-admin-token";
+const TIMBERLINE_JWT_SECRET = "a-secret";
 const now = Math.floor(Date.now() / 1_000);
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -18,7 +18,11 @@ const offering = (...protocols: readonly string[]) => ({
 const query = (...tokens: readonly string[]) =>
   new URLSearchParams(tokens.map((token) => ["access_token", token]));
 const signed = (claims: Record<string, unknown> = {}) =>
-  sign({ actions: ["read", "append"], prefix: "", exp: now + 600, ...claims }, JWT_SECRET, "HS256");
+  sign(
+    { actions: ["read", "append"], prefix: "", exp: now + 600, ...claims },
+    TIMBERLINE_JWT_SECRET,
+    "HS256",
+  );
 
 /** What follows: its address, and what makes it follow. */
 const sockets = ["/v1/sessions?", "/v1/logs/a/records?"].map((path) => [path, upgrade] as const);
@@ -39,9 +43,9 @@ beforeEach(async () => {
     vi.spyOn(console, method).mockImplementation((...line) => {
       told += line.join(" ");
     });
-  api = new Harness({ ADMIN_TOKEN, JWT_SECRET });
-  await api.send("PUT", "/v1/logs/a", { headers: bearer(ADMIN_TOKEN) });
-  await api.send("POST", "/v1/logs/a/close", { headers: bearer(ADMIN_TOKEN) });
+  api = new Harness({ TIMBERLINE_ADMIN_TOKEN, TIMBERLINE_JWT_SECRET });
+  await api.send("PUT", "/v1/logs/a", { headers: bearer(TIMBERLINE_ADMIN_TOKEN) });
+  await api.send("POST", "/v1/logs/a/close", { headers: bearer(TIMBERLINE_ADMIN_TOKEN) });
 });
 afterEach(() => {
   vi.restoreAllMocks();
@@ -71,7 +75,7 @@ describe("a token in a sub-protocol", () => {
   });
 
   test("may be the admin token, or one that never expires", async () => {
-    for (const token of [ADMIN_TOKEN, await signed({ exp: undefined })])
+    for (const token of [TIMBERLINE_ADMIN_TOKEN, await signed({ exp: undefined })])
       expect((await open("/v1/sessions", offering("timberline.v1", sealed(token)))).status).toBe(101);
   });
 
@@ -130,7 +134,7 @@ describe("a token in the query", () => {
 
   test.each(readers)("must expire within an hour to open GET %s", async (path, headers) => {
     const [late, endless] = [await signed({ exp: now + 3_700 }), await signed({ exp: undefined })];
-    for (const token of [late, endless, ADMIN_TOKEN]) {
+    for (const token of [late, endless, TIMBERLINE_ADMIN_TOKEN]) {
       const answer = await refused(`${path}${query(token)}`, headers);
       expect(answer).toMatchObject(problem(403, "forbidden"));
       expect(answer.json.detail).toContain("must expire within an hour");
@@ -165,7 +169,7 @@ describe("a token in the query", () => {
         .replace("{cluster}", "main")
         .replace("{path}", "a")
         .replaceAll(/\{\w+\}/g, "1");
-      const { status } = await refused(`${path}?${query(token)}`, bearer(ADMIN_TOKEN), method);
+      const { status } = await refused(`${path}?${query(token)}`, bearer(TIMBERLINE_ADMIN_TOKEN), method);
       expect([method, path, status]).toEqual([method, path, 400]);
     }
     expect(told).not.toContain(token);
@@ -205,7 +209,7 @@ describe("a token in more than one place", () => {
 });
 
 test("a local cluster without a secret takes what a page would send, and looks at no token", async () => {
-  api = new Harness({ LOCAL: "on" });
+  api = new Harness({ TIMBERLINE_LOCAL: "on" });
   await api.send("PUT", "/v1/logs/a");
   await api.send("POST", "/v1/logs/a/close");
   expect((await open("/v1/sessions", offering("timberline.v1", sealed("any")))).status).toBe(101);

@@ -22,7 +22,11 @@ import { readsOfCrowd, withCache } from "../../routing/crowd.ts";
 import { FleetNodes, namesIn } from "../../routing/fleet-nodes.ts";
 import { type Answered, Harness, problem } from "../api/harness.ts";
 
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "s".repeat(32), PUBLIC_LOGS: "on" };
+const vars = {
+  TIMBERLINE_ADMIN_TOKEN: "admin",
+  TIMBERLINE_JWT_SECRET: "s".repeat(32),
+  TIMBERLINE_PUBLIC_LOGS: "on",
+};
 const bearer = (token: string) => ({ Authorization: `Bearer ${token}` });
 const admin = bearer("admin");
 const events = { Accept: "text/event-stream" };
@@ -30,7 +34,7 @@ const signed = async (claims: object) =>
   bearer(
     await new SignJWT({ actions: ["read"], prefix: "", ...claims })
       .setProtectedHeader({ alg: "HS256" })
-      .sign(new TextEncoder().encode(vars.JWT_SECRET)),
+      .sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET)),
   );
 
 let api: Harness;
@@ -215,7 +219,7 @@ describe("an immutable page", () => {
   });
 
   test("is not served under another name of the cluster", async () => {
-    const renamed = { ...vars, CLUSTER: "second" };
+    const renamed = { ...vars, TIMBERLINE_CLUSTER: "second" };
     api = api.deployed(renamed);
     const world = {
       nodes: () => api.nodes as Nodes,
@@ -238,7 +242,7 @@ const streamReads = ["", "&live=long-poll", "&live=sse"].map(
 );
 
 test("with a jurisdiction, no read reaches the cache", async () => {
-  begin(new Harness({ ...vars, JURISDICTION: "eu", REGIONS: "weur,eeur,weur" }));
+  begin(new Harness({ ...vars, TIMBERLINE_JURISDICTION: "eu", TIMBERLINE_REGIONS: "weur,eeur,weur" }));
   const asked = vi.spyOn(cache, "fetch");
   await put("a", { public: true });
   await append("a", "0", "1");
@@ -495,7 +499,10 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     await remove("gone");
     api.nodes.asked.length = 0;
     const shown = ({ status, text, headers }: Answered) => [status, text, [...headers]];
-    const usual = await new Harness({ ...vars, PUBLIC_LOGS: "off" }).send("GET", "/v1/logs/a/records");
+    const usual = await new Harness({ ...vars, TIMBERLINE_PUBLIC_LOGS: "off" }).send(
+      "GET",
+      "/v1/logs/a/records",
+    );
     for (const log of ["logs/secret", "logs/gone", "logs/none"])
       for (const query of ["", "from=0", "from=9", "from=snapshot", "from=2&wait=9000"])
         expect(shown(await get(`${log}/records?${query}`))).toEqual(shown(usual));
@@ -520,7 +527,7 @@ test("a site's own login lets those it does not know read public logs", async ()
 });
 
 test("MCP needs a token also for a public log, and a token for other logs reads it through the cache", async () => {
-  begin(new Harness({ ...vars, MCP: "on" }));
+  begin(new Harness({ ...vars, TIMBERLINE_MCP: "on" }));
   await put("a", { public: true });
   await put("b", {});
   const read = (log: string, headers = {}) => {
@@ -543,8 +550,8 @@ test("only a token that may read a log can make it public, and only if the opera
   const step = { kind: "finish", tail: 0, state, timestamp: 0, producer: null, deleted: false };
   const body = new Uint8Array(pack([{ kind: "restore", name: "a", from: "file", step }]));
   expect((await api.send("POST", "/v1/cluster/restore", { headers, body })).status).toBe(403);
-  begin(new Harness({ ...vars, PUBLIC_LOGS: "off" }));
-  expect((await put("a", { public: true })).json.detail).toContain("PUBLIC_LOGS");
+  begin(new Harness({ ...vars, TIMBERLINE_PUBLIC_LOGS: "off" }));
+  expect((await put("a", { public: true })).json.detail).toContain("TIMBERLINE_PUBLIC_LOGS");
   expect((await get("logs/a/records")).status).toBe(401);
   expect(api.nodes.asked).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { Harness, problem } from "../api/harness.ts";
 type Headers = Record<string, string>;
 
 const MiB = 1_048_576;
-const vars = { ADMIN_TOKEN: "admin", JWT_SECRET: "secret" };
+const vars = { TIMBERLINE_ADMIN_TOKEN: "admin", TIMBERLINE_JWT_SECRET: "secret" };
 const admin = { Authorization: "Bearer admin" };
 const text = { "Content-Type": "text/plain" };
 const recordBytes = 600_000;
@@ -15,14 +15,16 @@ const record = "x".repeat(recordBytes);
 
 async function tenant(prefix: string): Promise<Headers> {
   const token = new SignJWT({ actions: ["read", "append"], prefix }).setProtectedHeader({ alg: "HS256" });
-  return { Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.JWT_SECRET))}` };
+  return {
+    Authorization: `Bearer ${await token.sign(new TextEncoder().encode(vars.TIMBERLINE_JWT_SECRET))}`,
+  };
 }
 
 const [a, b] = [await tenant("a"), await tenant("b")];
 
 /** A Worker with the text streams `a` and `b`. Each has two records, which are one page each. The stream `a` is closed. */
-async function withStreams(TENANT_QUOTA = "1"): Promise<Harness> {
-  const api = new Harness({ ...vars, TENANT_QUOTA });
+async function withStreams(TIMBERLINE_TENANT_QUOTA = "1"): Promise<Harness> {
+  const api = new Harness({ ...vars, TIMBERLINE_TENANT_QUOTA });
   for (const log of ["a", "b"]) {
     const init = { headers: { ...admin, ...text }, body: record };
     await api.send("PUT", `/v1/stream/${log}`, init);

@@ -2,13 +2,16 @@ import { describe, expect, test } from "vitest";
 import { includesOrigin, originsOf } from "../../../src/worker/http/origins.ts";
 import { Harness, problem } from "../api/harness.ts";
 
-const read = (text: string) => originsOf({ CORS_ORIGINS: text });
+const read = (text: string) => originsOf({ TIMBERLINE_CORS_ORIGINS: text });
 
-describe("CORS_ORIGINS", () => {
-  test.each([{}, { CORS_ORIGINS: "" }, { CORS_ORIGINS: " " }])("is none where it is not set: %j", (vars) => {
-    expect(originsOf(vars)).toBe(null);
-    expect(includesOrigin(originsOf(vars), "https://app.example")).toBe(false);
-  });
+describe("TIMBERLINE_CORS_ORIGINS", () => {
+  test.each([{}, { TIMBERLINE_CORS_ORIGINS: "" }, { TIMBERLINE_CORS_ORIGINS: " " }])(
+    "is none where it is not set: %j",
+    (vars) => {
+      expect(originsOf(vars)).toBe(null);
+      expect(includesOrigin(originsOf(vars), "https://app.example")).toBe(false);
+    },
+  );
 
   test("is all of them with *", () => {
     for (const origin of ["https://app.example", "null"])
@@ -48,11 +51,11 @@ describe("CORS_ORIGINS", () => {
     ["null", "Write a list like"],
     ["file://", "Write a list like"],
   ])("that is no list of origins refuses every request, and says what to write: %s", async (text, how) => {
-    const api = new Harness({ LOCAL: "on", CORS_ORIGINS: text });
+    const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_CORS_ORIGINS: text });
     for (const path of ["/v1/logs", "/v1/stream/a", "/healthz", "/nowhere"]) {
       const answer = await api.send("GET", path);
       expect(answer).toMatchObject(problem(500, "misconfigured"));
-      expect(answer.json.detail).toContain("CORS_ORIGINS");
+      expect(answer.json.detail).toContain("TIMBERLINE_CORS_ORIGINS");
       expect(answer.json.detail).toContain(how);
     }
     expect(api.nodes.touched.size).toBe(0);

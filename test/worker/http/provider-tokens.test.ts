@@ -35,7 +35,12 @@ afterEach(async () => {
 
 /** What the API says to the bearer of a token. */
 function ask(token: string, vars: Vars = {}) {
-  const api = new Harness({ LOCAL: "on", JWKS_URL: provider.url, JWT_AUDIENCE: audience, ...vars });
+  const api = new Harness({
+    TIMBERLINE_LOCAL: "on",
+    TIMBERLINE_JWKS_URL: provider.url,
+    TIMBERLINE_JWT_AUDIENCE: audience,
+    ...vars,
+  });
   return api.send("GET", "/v1/logs", { headers: { Authorization: `Bearer ${token}` } });
 }
 
@@ -57,15 +62,20 @@ describe("a provider's token", () => {
     ["of several audiences", { aud: ["other", audience] }, {}, null],
     ["of another audience", { aud: "other" }, {}, /claim "aud"/],
     ["of no audience", {}, {}, /claim "aud"/],
-    ["of the issuer", ours, { JWT_ISSUER: issuer }, null],
+    ["of the issuer", ours, { TIMBERLINE_JWT_ISSUER: issuer }, null],
     [
       "of the issuer, without a look at the audience",
       { iss: issuer },
-      { JWT_ISSUER: issuer, JWT_AUDIENCE: "" },
+      { TIMBERLINE_JWT_ISSUER: issuer, TIMBERLINE_JWT_AUDIENCE: "" },
       null,
     ],
-    ["of another issuer", { ...ours, iss: "https://id.example" }, { JWT_ISSUER: issuer }, /claim "iss"/],
-    ["of no issuer", { aud: audience }, { JWT_ISSUER: issuer }, /claim "iss"/],
+    [
+      "of another issuer",
+      { ...ours, iss: "https://id.example" },
+      { TIMBERLINE_JWT_ISSUER: issuer },
+      /claim "iss"/,
+    ],
+    ["of no issuer", { aud: audience }, { TIMBERLINE_JWT_ISSUER: issuer }, /claim "iss"/],
     ["that has expired", { ...ours, exp: now - 60 }, {}, /has expired/],
     ["that has just expired", { ...ours, exp: now - 1 }, {}, null],
     ["that is not valid yet", { ...ours, nbf: now + 60 }, {}, /not valid yet/],
@@ -84,30 +94,32 @@ describe("a provider's token", () => {
       setCustomClaim: (name: string, value: object) => Object.assign(claims, { [name]: value }),
     };
     await action.exports.onExecutePostLogin?.({ user: { user_id: "auth0|7" } }, { accessToken });
-    const [JWT_CLAIM = ""] = Object.keys(claims);
-    expect(blocks.some(({ text }) => text.includes(`JWT_CLAIM = "${JWT_CLAIM}"`))).toBe(true);
-    const answer = await ask(await signer.token({ ...ours, ...claims }), { JWT_CLAIM });
+    const [TIMBERLINE_JWT_CLAIM = ""] = Object.keys(claims);
+    expect(blocks.some(({ text }) => text.includes(`TIMBERLINE_JWT_CLAIM = "${TIMBERLINE_JWT_CLAIM}"`))).toBe(
+      true,
+    );
+    const answer = await ask(await signer.token({ ...ours, ...claims }), { TIMBERLINE_JWT_CLAIM });
     expect(answer).toMatchObject({ status: 200, json: { prefix: "users/auth0:7/" } });
   });
 
   test("may have its claims in one of another name", async () => {
-    const JWT_CLAIM = "https://log.example/timberline";
+    const TIMBERLINE_JWT_CLAIM = "https://log.example/timberline";
     const allowed = { actions: ["read"], prefix: "" };
     const within = await signer.token({
       ...ours,
       actions: undefined,
       prefix: undefined,
-      [JWT_CLAIM]: allowed,
+      [TIMBERLINE_JWT_CLAIM]: allowed,
     });
-    expect(await ask(within, { JWT_CLAIM })).toMatchObject(taken);
+    expect(await ask(within, { TIMBERLINE_JWT_CLAIM })).toMatchObject(taken);
     expect(await ask(within)).toMatchObject(refused);
-    const outside = await ask(await signer.token(ours), { JWT_CLAIM });
+    const outside = await ask(await signer.token(ours), { TIMBERLINE_JWT_CLAIM });
     expect(outside).toMatchObject(refused);
-    expect(outside.json.detail).toContain(JWT_CLAIM);
+    expect(outside.json.detail).toContain(TIMBERLINE_JWT_CLAIM);
   });
 
   test("stands beside an admin token and tokens of a secret", async () => {
-    const vars = { ADMIN_TOKEN: "an-admin", JWT_SECRET: "a-secret" };
+    const vars = { TIMBERLINE_ADMIN_TOKEN: "an-admin", TIMBERLINE_JWT_SECRET: "a-secret" };
     expect(await ask("an-admin", vars)).toMatchObject(taken);
     expect(await ask(await bySecret("a-secret", ours), vars)).toMatchObject(taken);
     expect(provider.asked).toBe(0);
@@ -119,7 +131,7 @@ describe("a provider's token", () => {
     const pem = await exportSPKI((await importJWK(rsa, "RS256")) as CryptoKey);
     const none = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${(await signer.token(ours)).split(".")[1]}.`;
     const foreign = await Signer.make("ES256", "another");
-    for (const vars of [{}, { JWT_SECRET: "a-secret" }]) {
+    for (const vars of [{}, { TIMBERLINE_JWT_SECRET: "a-secret" }]) {
       for (const secret of [pem, JSON.stringify(rsa), String(rsa.n)])
         for (const kid of ["RS256", undefined])
           expect(await ask(await bySecret(secret, ours, kid), vars)).toMatchObject(refused);
@@ -136,46 +148,79 @@ describe("a provider's token", () => {
 
   test("is refused where no provider is configured", async () => {
     const token = await signer.token(ours);
-    expect(await ask(token, { JWKS_URL: "", JWT_SECRET: "a-secret" })).toMatchObject(refused);
+    expect(await ask(token, { TIMBERLINE_JWKS_URL: "", TIMBERLINE_JWT_SECRET: "a-secret" })).toMatchObject(
+      refused,
+    );
   });
 });
 
 describe("two secrets", () => {
-  const vars = { JWKS_URL: "", JWT_AUDIENCE: "" };
+  const vars = { TIMBERLINE_JWKS_URL: "", TIMBERLINE_JWT_AUDIENCE: "" };
 
   test("sign at once, until the previous one is taken away", async () => {
-    const both = { ...vars, JWT_SECRET: "new", JWT_SECRET_PREVIOUS: "old" };
+    const both = { ...vars, TIMBERLINE_JWT_SECRET: "new", TIMBERLINE_JWT_SECRET_PREVIOUS: "old" };
     for (const secret of ["new", "old"]) expect(await ask(await bySecret(secret), both)).toMatchObject(taken);
     expect(await ask(await bySecret("older"), both)).toMatchObject(refused);
     expect(await ask(await bySecret("old", { exp: now - 60 }), both)).toMatchObject(refused);
-    expect(await ask(await bySecret("old"), { ...vars, JWT_SECRET: "new" })).toMatchObject(refused);
+    expect(await ask(await bySecret("old"), { ...vars, TIMBERLINE_JWT_SECRET: "new" })).toMatchObject(
+      refused,
+    );
   });
 
   test("of administrators too", async () => {
-    const both = { ...vars, ADMIN_TOKEN: "new", ADMIN_TOKEN_PREVIOUS: "old" };
+    const both = { ...vars, TIMBERLINE_ADMIN_TOKEN: "new", TIMBERLINE_ADMIN_TOKEN_PREVIOUS: "old" };
     for (const token of ["new", "old"]) expect(await ask(token, both)).toMatchObject(taken);
     for (const token of ["older", "", "undefined"]) expect(await ask(token, both)).toMatchObject(refused);
   });
 
-  test.each(["ADMIN_TOKEN_PREVIOUS", "JWT_SECRET_PREVIOUS", "JWT_SECRET", "ADMIN_TOKEN"])(
-    "%s alone turns authorization on",
-    async (name) => {
-      expect(await ask("", { ...vars, [name]: "x" })).toMatchObject(refused);
-      expect(await ask("", vars)).toMatchObject(taken);
-    },
-  );
+  test.each([
+    "TIMBERLINE_ADMIN_TOKEN_PREVIOUS",
+    "TIMBERLINE_JWT_SECRET_PREVIOUS",
+    "TIMBERLINE_JWT_SECRET",
+    "TIMBERLINE_ADMIN_TOKEN",
+  ])("%s alone turns authorization on", async (name) => {
+    expect(await ask("", { ...vars, [name]: "x" })).toMatchObject(refused);
+    expect(await ask("", vars)).toMatchObject(taken);
+  });
 });
 
 describe("a variable that is not valid", () => {
   const https = "https://id.example/keys";
   test.each<[Vars, RegExp]>([
-    [{ JWKS_URL: "id.example/keys", JWT_AUDIENCE: audience }, /JWKS_URL must be a URL of https/],
-    [{ JWKS_URL: "ftp://id.example/keys", JWT_AUDIENCE: audience }, /JWKS_URL must be/],
-    [{ JWKS_URL: "http://id.example/keys", JWT_AUDIENCE: audience, LOCAL: "on" }, /JWKS_URL must be/],
-    [{ JWKS_URL: "http://127.0.0.1/keys", JWT_AUDIENCE: audience }, /JWKS_URL must be/],
-    [{ JWKS_URL: "https://me:secret@id.example/keys", JWT_AUDIENCE: audience }, /without a user/],
-    [{ JWKS_URL: https }, /JWT_AUDIENCE or JWT_ISSUER/],
-    [{ JWKS_URL: https, JWT_AUDIENCE: "", JWT_ISSUER: "", LOCAL: "on" }, /JWT_AUDIENCE or JWT_ISSUER/],
+    [
+      { TIMBERLINE_JWKS_URL: "id.example/keys", TIMBERLINE_JWT_AUDIENCE: audience },
+      /TIMBERLINE_JWKS_URL must be a URL of https/,
+    ],
+    [
+      { TIMBERLINE_JWKS_URL: "ftp://id.example/keys", TIMBERLINE_JWT_AUDIENCE: audience },
+      /TIMBERLINE_JWKS_URL must be/,
+    ],
+    [
+      {
+        TIMBERLINE_JWKS_URL: "http://id.example/keys",
+        TIMBERLINE_JWT_AUDIENCE: audience,
+        TIMBERLINE_LOCAL: "on",
+      },
+      /TIMBERLINE_JWKS_URL must be/,
+    ],
+    [
+      { TIMBERLINE_JWKS_URL: "http://127.0.0.1/keys", TIMBERLINE_JWT_AUDIENCE: audience },
+      /TIMBERLINE_JWKS_URL must be/,
+    ],
+    [
+      { TIMBERLINE_JWKS_URL: "https://me:secret@id.example/keys", TIMBERLINE_JWT_AUDIENCE: audience },
+      /without a user/,
+    ],
+    [{ TIMBERLINE_JWKS_URL: https }, /TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER/],
+    [
+      {
+        TIMBERLINE_JWKS_URL: https,
+        TIMBERLINE_JWT_AUDIENCE: "",
+        TIMBERLINE_JWT_ISSUER: "",
+        TIMBERLINE_LOCAL: "on",
+      },
+      /TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER/,
+    ],
   ])("is told: %j", async (vars, why) => {
     const answer = await new Harness(vars).send("GET", "/v1/logs");
     expect(answer).toMatchObject(problem(500, "misconfigured"));
@@ -198,7 +243,7 @@ describe("a provider that can't be used", () => {
     ["half of an answer", (response) => response.writeHead(200).write('{"keys":[', () => response.destroy())],
   ])("as it answers with %s", async (_, instead) => {
     provider.instead = instead;
-    const vars = { ADMIN_TOKEN: "an-admin" };
+    const vars = { TIMBERLINE_ADMIN_TOKEN: "an-admin" };
     const answer = await ask(await signer.token(ours), vars);
     expect(answer).toMatchObject(problem(503, "unavailable"));
     expect(answer.headers.get("Retry-After")).toBe("1");

@@ -150,7 +150,7 @@ test("both ways to follow a stream end when the token expires", async () => {
   const secret = "a-secret";
   const exp = Math.floor(Date.now() / 1_000) + 10;
   const token = await sign({ actions: ["admin", "read"], prefix: "", exp }, secret, "HS256");
-  const api = new Streams({ JWT_SECRET: secret });
+  const api = new Streams({ TIMBERLINE_JWT_SECRET: secret });
   const headers = { Authorization: `Bearer ${token}` };
   await api.put("a", { ...plain, ...headers }, "x");
   api.now = exp * 1_000 - 10_000;

@@ -87,7 +87,7 @@ describe("a token", () => {
   });
 
   test("has the same actions as for logs: one that may read may not append, create or delete", async () => {
-    const api = new Streams({ JWT_SECRET: secret });
+    const api = new Streams({ TIMBERLINE_JWT_SECRET: secret });
     const may = async (method: string, headers: Record<string, string>): Promise<boolean> => {
       const body = method === "GET" || method === "HEAD" ? {} : { body: "x" };
       const { status } = await api.send(method, "/v1/stream/a", { headers, ...body });
@@ -108,7 +108,7 @@ describe("a token", () => {
   });
 
   test("must be for the stream, and for a fork also for its source", async () => {
-    const api = new Streams({ JWT_SECRET: secret });
+    const api = new Streams({ TIMBERLINE_JWT_SECRET: secret });
     await api.put("hers/a", await as(["admin"]), "secret");
     const his = await as(["read", "append", "admin"], "his/");
     expect(await api.get("hers/a", "", his)).toMatchObject(problem(403, "forbidden"));

@@ -11,7 +11,7 @@ export async function reportOn(path: string) {
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))
     lines.push(
-      `Every shard of ${contents.cluster} has a leader, so none needed a salvage. Does CLUSTER still have the old name?`,
+      `Every shard of ${contents.cluster} has a leader, so none needed a salvage. Does TIMBERLINE_CLUSTER still have the old name?`,
     );
   const warnings = shards.some(({ from }) => from !== "leader") ? [undoneChanges] : [];
   return { facts: { salvaged: shards, warnings }, text: [...lines, ...warnings].join("\n") };

@@ -118,7 +118,7 @@ export async function tailsOf(
   if (conflict === undefined) return tails;
   const reason =
     only === null
-      ? `the cluster has a log ${conflict} that this restore has not made. For an empty cluster, give the Worker's variable CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`
+      ? `the cluster has a log ${conflict} that this restore has not made. For an empty cluster, give the Worker's variable TIMBERLINE_CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`
       : `there is a log ${conflict} already. Choose another name.`;
   throw new Failure(`Nothing was done: ${reason}`, exitCodes.refused);
 }

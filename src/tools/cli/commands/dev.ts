@@ -49,15 +49,15 @@ export const dev = command({
       );
     const vars: Vars = {
       ...given,
-      ...(shards && { SHARDS: String(shards) }),
-      ...(distant && { DISTANT: "on" }),
+      ...(shards && { TIMBERLINE_SHARDS: String(shards) }),
+      ...(distant && { TIMBERLINE_DISTANT: "on" }),
     };
-    if (auth && vars.ADMIN_TOKEN !== undefined)
-      throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
-    if (!auth && asksForToken(vars) && !vars.ADMIN_TOKEN)
+    if (auth && vars.TIMBERLINE_ADMIN_TOKEN !== undefined)
+      throw misuse("--auth creates an TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
+    if (!auth && asksForToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
       throw misuse("Add --auth: creating the cluster needs an admin token.");
-    if (!auth && process.env.ADMIN_TOKEN && vars.ADMIN_TOKEN === undefined)
-      say("ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
+    if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)
+      say("TIMBERLINE_ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
     const { serve } = await import("../../local/serve.ts");
     await serve({
@@ -85,14 +85,14 @@ function isTarget(url: string): boolean {
 function variable(text: string, others: Vars = {}): Vars {
   const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
-  if (given !== undefined && /^(ADMIN_TOKEN|JWT_SECRET)/.test(name))
+  if (given !== undefined && /^(TIMBERLINE_ADMIN_TOKEN|TIMBERLINE_JWT_SECRET)/.test(name))
     throw new InvalidArgumentError(
       `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,
     );
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
   // The data directory keeps this number, so a wrong one must not get there.
-  if (name === "SHARDS") shardCount(value);
+  if (name === "TIMBERLINE_SHARDS") shardCount(value);
   return { ...others, [name]: value };
 }
 

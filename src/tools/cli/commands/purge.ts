@@ -6,10 +6,10 @@ import { answer, confirmByName, say } from "../output.ts";
 export const purge = command({
   about: "Erase a cluster that this Worker served under an earlier name, and its archive.",
   notes:
-    "That can't be undone. Backups stay, and the cluster that the variable CLUSTER names is refused. After a failure, run it again. Do not use the name again.",
+    "That can't be undone. Backups stay, and the cluster that the variable TIMBERLINE_CLUSTER names is refused. After a failure, run it again. Do not use the name again.",
   example: "main",
   takes: {
-    name: argument("<old-name>", "what the variable CLUSTER was before"),
+    name: argument("<old-name>", "what the variable TIMBERLINE_CLUSTER was before"),
     confirm: option("--confirm <NAME>", "the old name again, instead of typing it"),
   },
   async run({ name, confirm }) {

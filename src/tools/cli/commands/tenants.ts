@@ -86,15 +86,18 @@ const secretBytesMin = 32;
 
 export const token = commandSet("Make signed tokens, and see what one allows.", {
   create: command({
-    about: "Make a token, signed with the secret of the deployment: its variable JWT_SECRET.",
+    about: "Make a token, signed with the secret of the deployment: its variable TIMBERLINE_JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",
     takes: {
       actions: argument("<actions...>", "what it allows", ["read", "append", "admin"]),
       prefix: option("--prefix <PREFIX>", "only for logs whose names begin like this"),
       expires: option("--expires <TIME>", "after this time, for example 1h or 30d, or `never`", expiry, "1d"),
-      issuer: option("--issuer <NAME>", "if the deployment has a JWT_ISSUER"),
-      audience: option("--audience <NAME>", "if the deployment has a JWT_AUDIENCE"),
-      stdin: option("--secret-stdin", "read the secret from the standard input, not from JWT_SECRET"),
+      issuer: option("--issuer <NAME>", "if the deployment has a TIMBERLINE_JWT_ISSUER"),
+      audience: option("--audience <NAME>", "if the deployment has a TIMBERLINE_JWT_AUDIENCE"),
+      stdin: option(
+        "--secret-stdin",
+        "read the secret from the standard input, not from TIMBERLINE_JWT_SECRET",
+      ),
       ...limitOptions,
     },
     async run({ actions, prefix = "", expires, issuer, audience, stdin, ...options }) {
@@ -133,10 +136,10 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
 });
 
 async function keyFrom(secretStdin: true | undefined): Promise<Uint8Array> {
-  const secret = await secretFrom(process.env.JWT_SECRET, secretStdin);
+  const secret = await secretFrom(process.env.TIMBERLINE_JWT_SECRET, secretStdin);
   if (secret === undefined)
     throw new Failure(
-      "The secret is missing: set JWT_SECRET to the same value as in the deployment, or use --secret-stdin.",
+      "The secret is missing: set TIMBERLINE_JWT_SECRET to the same value as in the deployment, or use --secret-stdin.",
     );
   if (Buffer.byteLength(secret) < secretBytesMin)
     throw new Failure(

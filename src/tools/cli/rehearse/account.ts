@@ -72,7 +72,9 @@ export class Account {
     for (let page = 1; ; page += 1) {
       const path = `durable_objects/namespaces?per_page=${namespacesOfPage}&page=${page}`;
       const listed = (await this.#get<readonly Namespace[]>(path)) ?? [];
-      const found = listed.find((one) => one.script === worker && one.class === trialObjects.NODES);
+      const found = listed.find(
+        (one) => one.script === worker && one.class === trialObjects.TIMBERLINE_NODES,
+      );
       if (found !== undefined) return found.id;
       if (listed.length < namespacesOfPage)
         throw new Error("Cloudflare does not list the objects of the Worker.");

@@ -70,7 +70,7 @@ export class CloudflareDeployment implements Deployment {
       account_id: this.#accountId,
       vars,
     });
-    await this.#write("secrets.json", { ADMIN_TOKEN: token });
+    await this.#write("secrets.json", { TIMBERLINE_ADMIN_TOKEN: token });
     signal.throwIfAborted();
     say(`If this program is killed, remove the Worker yourself: ${this.#removal}`);
     // Even a failed deployment may have uploaded the Worker.

@@ -88,7 +88,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
 async function start(plan: Plan, { deployment, secrets, signal }: Context): Promise<Trial> {
   const token = secrets.keep(randomBytes(32).toString("hex"));
   const url = await deployment.open(
-    { script: await trialScript(), vars: { REGIONS: plan.regions.join(",") }, token },
+    { script: await trialScript(), vars: { TIMBERLINE_REGIONS: plan.regions.join(",") }, token },
     signal,
   );
   const client = new Timberline({ url, token });

@@ -87,7 +87,7 @@ export class LocalDeployment implements Deployment {
       name: "rehearsal",
       script,
       objects: trialObjects,
-      vars: { ...vars, ADMIN_TOKEN: token },
+      vars: { ...vars, TIMBERLINE_ADMIN_TOKEN: token },
       data: join(this.#directory, "data"),
       port: 0,
       onLog: ({ message }) => say(message),

@@ -25,7 +25,7 @@ export interface Plan {
 export interface TrialWorker {
   readonly script: string;
   readonly vars: Readonly<Record<string, string>>;
-  /** Its `ADMIN_TOKEN`. */
+  /** Its `TIMBERLINE_ADMIN_TOKEN`. */
   readonly token: string;
 }
 

@@ -26,7 +26,7 @@ export const purgeOutput = z
 export const purgeCluster = route({
   summary: "Erase an earlier cluster",
   description:
-    "Erases all objects and the archive of a cluster that `CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
+    "Erases all objects and the archive of a cluster that `TIMBERLINE_CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
   allows: "admin",
   problems: ["cluster-in-use", "cluster-incomplete"],
   body: purgeInput,

@@ -75,7 +75,7 @@ export const createLog = route({
 function assertMayPublish(c: Context<AppEnv>, grant: Grant, name: string): void {
   assertAllowed(grant, "read", name);
   if (!hasPublicLogs(c.env))
-    throw invalidBody([{ path: ["public"], message: 'needs the variable PUBLIC_LOGS = "on"' }]);
+    throw invalidBody([{ path: ["public"], message: 'needs the variable TIMBERLINE_PUBLIC_LOGS = "on"' }]);
 }
 
 async function create(

@@ -91,15 +91,19 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
 
 /** Throws the problems `route-not-found`, `misconfigured` and `origin-refused`. */
 function assertServed({ env, req }: Context<AppEnv>): void {
-  const { MCP: value = "off" } = env;
+  const { TIMBERLINE_MCP: value = "off" } = env;
   if (value === "off")
-    throw new Problem("route-not-found", 'The MCP server is off. The variable MCP = "on" turns it on.');
-  if (value !== "on") throw new Problem("misconfigured", `MCP must be "on" or "off", but is "${value}".`);
+    throw new Problem(
+      "route-not-found",
+      'The MCP server is off. The variable TIMBERLINE_MCP = "on" turns it on.',
+    );
+  if (value !== "on")
+    throw new Problem("misconfigured", `TIMBERLINE_MCP must be "on" or "off", but is "${value}".`);
   const own = new URL(req.url).origin;
   const origin = req.header("Origin") ?? own;
   // A cluster without tokens has its own rules: see `refuseForeignPages`.
   if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
-    throw new Problem("origin-refused", `The page is of ${origin}, which is not in CORS_ORIGINS.`);
+    throw new Problem("origin-refused", `The page is of ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`);
 }
 
 function messageIn(text: string): Message {

@@ -108,7 +108,7 @@ export class Cloudflare {
     if (args[0] === "delete") return this.#delete(option("--name"));
     this.#upload(option("--name"));
     const { main, vars } = JSON.parse(file(option("--config")));
-    const token = JSON.parse(file(option("--secrets-file"))).ADMIN_TOKEN;
+    const token = JSON.parse(file(option("--secrets-file"))).TIMBERLINE_ADMIN_TOKEN;
     const targets = [await this.afterUpload({ script: file(main), vars, token })];
     writeFileSync(outputFile, JSON.stringify({ type: "deploy", targets }));
     return null;

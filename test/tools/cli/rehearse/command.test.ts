@@ -152,7 +152,7 @@ describe("the deployment at Cloudflare", () => {
       compatibility_flags: usual.compatibility_flags,
       exports: usual.exports,
       bindings: expect.arrayContaining([
-        { name: "ADMIN_TOKEN", type: "secret_text", text: worker.token },
+        { name: "TIMBERLINE_ADMIN_TOKEN", type: "secret_text", text: worker.token },
         { name: "PROBES", type: "durable_object_namespace", class_name: "Probe" },
       ]),
     });

@@ -79,7 +79,7 @@ describe("a backup", () => {
   });
 
   test("is only for administrators of the whole cluster", async () => {
-    const guarded = new Harness({ ADMIN_TOKEN: "secret" });
+    const guarded = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" });
     for (const [method, path] of [
       ["GET", "backup"],
       ["POST", "restore"],

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../../src/core/raft/format.ts";
 import { toIndex } from "../../../../src/core/raft/types.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
-import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
+import { TIMBERLINE_ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
 import { Harness, problem } from "../harness.ts";
@@ -19,7 +19,7 @@ const of = (name: string) => [...api.nodes.touched].filter(([node]) => node.star
 describe("bootstrap", () => {
   test("makes every node a member, in its region", async () => {
     const regions = ["weur", "weur", "apac-ne", "me", "afr"];
-    api = new Harness({ LOCAL: "on", REGIONS: regions.join() });
+    api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: regions.join() });
     expect((await api.send("GET", "/v1/logs")).status).toBe(200);
     expect(of("main")).toEqual(regions.map((region, at) => [`main/${at + 1}`, region]));
   });
@@ -28,7 +28,7 @@ describe("bootstrap", () => {
     await api.bootstrap();
     const prepare = vi.spyOn(api.nodes, "prepare");
     await api.bootstrap();
-    api = api.deployed({ REGIONS: "oc,oc,oc,oc,oc" });
+    api = api.deployed({ TIMBERLINE_REGIONS: "oc,oc,oc,oc,oc" });
     await refusedAs("cluster-incomplete");
     expect(prepare).not.toHaveBeenCalled();
   });
@@ -61,13 +61,13 @@ describe("bootstrap", () => {
   });
 });
 
-describe("the variable CLUSTER", () => {
+describe("the variable TIMBERLINE_CLUSTER", () => {
   test("names another cluster at once, also in an isolate that knows the shards and logs of the old one", async () => {
-    api = new Harness({ LOCAL: "on", SHARDS: "2" });
+    api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
     const names = [...namesIn(0), ...namesIn(3)];
     for (const name of names) await api.send("PUT", `/v1/logs/${name}`);
     api.nodes.touched.clear();
-    const after = api.deployed({ CLUSTER: "main2", SHARDS: "1" });
+    const after = api.deployed({ TIMBERLINE_CLUSTER: "main2", TIMBERLINE_SHARDS: "1" });
     expect(await after.send("GET", "/v1/cluster")).toMatchObject(problem(404, "cluster-not-found"));
     for (const name of names) expect((await after.send("PUT", `/v1/logs/${name}`)).status).toBe(201);
     expect((await after.send("GET", "/v1/cluster")).json.name).toBe("main2");
@@ -82,12 +82,15 @@ describe("the variable CLUSTER", () => {
     expect(api.nodes.touched.size).toBe(0);
   });
 
-  test.each(["main~8", "main/1", "_one", "One", "-one", "x".repeat(64)])("can't be %s", async (CLUSTER) => {
-    expect(await api.deployed({ CLUSTER }).send("GET", "/v1/logs")).toMatchObject(
-      problem(500, "misconfigured"),
-    );
-    expect(api.nodes.touched.size).toBe(0);
-  });
+  test.each(["main~8", "main/1", "_one", "One", "-one", "x".repeat(64)])(
+    "can't be %s",
+    async (TIMBERLINE_CLUSTER) => {
+      expect(await api.deployed({ TIMBERLINE_CLUSTER }).send("GET", "/v1/logs")).toMatchObject(
+        problem(500, "misconfigured"),
+      );
+      expect(api.nodes.touched.size).toBe(0);
+    },
+  );
 });
 
 describe("the cluster", () => {
@@ -123,8 +126,8 @@ describe("the cluster", () => {
 
   test.each(["", "mars", "oc,oc", "oc,oc,oc,oc,oc,oc,oc,oc,oc"])(
     "is not made of the regions %j",
-    async (REGIONS) => {
-      api = new Harness({ LOCAL: "on", REGIONS });
+    async (TIMBERLINE_REGIONS) => {
+      api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS });
       expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(500, "misconfigured"));
     },
   );
@@ -139,7 +142,7 @@ describe("a shard whose nodes have all lost their storage", () => {
     ["main", "0"],
     ["main~8", "8"],
   ])("is not set up again: %s", async (shard, id) => {
-    api = new Harness({ LOCAL: "on", SHARDS: "2" });
+    api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
     await api.send("GET", "/v1/logs");
     wipe(shard);
     for (const isolate of [api, api.sibling()])
@@ -151,7 +154,7 @@ describe("a shard whose nodes have all lost their storage", () => {
   test.each(["main", "main~8"])(
     "leaves the other shard in service, also after that has replaced a lost node: %s",
     async (lost) => {
-      api = new Harness({ LOCAL: "on", SHARDS: "2" });
+      api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
       const [other, id, [name]] = lost === "main" ? ["main~8", "8", namesIn(3)] : ["main", "0", namesIn(0)];
       await api.bootstrap();
       await api.send("PUT", `/v1/logs/${name}`);
@@ -163,7 +166,7 @@ describe("a shard whose nodes have all lost their storage", () => {
   );
 
   test("is not a shard that the bootstrap has not come to", async () => {
-    api = new Harness({ LOCAL: "on", SHARDS: "2" });
+    api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });
     api.nodes.down.add("main~8/3");
     await refusedAs("cluster-incomplete");
     api.nodes.down.clear();
@@ -195,12 +198,15 @@ describe("a shard whose nodes have all lost their storage", () => {
       [a, b],
       [b, a],
     ]),
-  )("has its bootstrap record outside of %s, in the same jurisdiction", async (REGIONS, region) => {
-    api = new Harness({ LOCAL: "on", REGIONS });
-    const bootstrapRecord = vi.spyOn(api.nodes, "bootstrapRecord");
-    await api.bootstrap();
-    expect(bootstrapRecord.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
-  });
+  )(
+    "has its bootstrap record outside of %s, in the same jurisdiction",
+    async (TIMBERLINE_REGIONS, region) => {
+      api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS });
+      const bootstrapRecord = vi.spyOn(api.nodes, "bootstrapRecord");
+      await api.bootstrap();
+      expect(bootstrapRecord.mock.calls.map(([address]) => address.region)).toEqual([region, region]);
+    },
+  );
 
   test("is not set up again after its bootstrap record was lost, if the members have changed since", async () => {
     await api.bootstrap();
@@ -346,7 +352,7 @@ describe("leadership", () => {
     api.nodes.refusesTransfers = true;
     expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
     expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
-    expect(api.now).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
+    expect(api.now).toBeCloseTo(3 * Number(TIMBERLINE_ELECTION_TIMEOUT_MS));
   });
 
   test("says at every place what is wrong with a body", async () => {

@@ -4,7 +4,7 @@ import { Harness } from "../harness.ts";
 
 /** A new isolate of a cluster `main` with the shards 0, 4, 8 and c. */
 export async function fourShards(): Promise<Harness> {
-  const api = new Harness({ LOCAL: "on", SHARDS: "4" });
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "4" });
   await api.bootstrap();
   return api.sibling();
 }

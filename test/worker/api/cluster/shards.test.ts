@@ -8,9 +8,9 @@ const ids = ["0", "4", "8", "c"];
 const idsIn = ({ json }: { readonly json: { readonly shards?: readonly { readonly id: string }[] } }) =>
   json.shards?.map(({ id }) => id);
 
-/** A new isolate with another value of `SHARDS`. */
-const configured = ({ nodes }: Harness, SHARDS: string) =>
-  Object.assign(new Harness({ LOCAL: "on", SHARDS }), { nodes });
+/** A new isolate with another value of `TIMBERLINE_SHARDS`. */
+const configured = ({ nodes }: Harness, TIMBERLINE_SHARDS: string) =>
+  Object.assign(new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS }), { nodes });
 
 describe("the status", () => {
   test("shows the first shard and a summary of each, or only the shard that is named", async () => {
@@ -42,7 +42,7 @@ describe("the status", () => {
   });
 
   test.each(["1", "2", "16"])(
-    "has the true shards under SHARDS=%s, and asks no other object",
+    "has the true shards under TIMBERLINE_SHARDS=%s, and asks no other object",
     async (wrong) => {
       const api = await fourShards();
       expect(idsIn(await configured(api, wrong).send("GET", cluster))).toEqual(ids);
@@ -79,13 +79,13 @@ describe("the status", () => {
   });
 
   test("creates no cluster", async () => {
-    const api = new Harness({ LOCAL: "on", SHARDS: "4" });
+    const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "4" });
     for (const path of [`${cluster}?shard=8`, cluster, "/metrics"])
       expect(await api.send("GET", path)).toMatchObject(problem(404, "cluster-not-found"));
   });
 });
 
-test("a request for a shard that only a wrong SHARDS has makes no such shard, so no log can go there", async () => {
+test("a request for a shard that only a wrong TIMBERLINE_SHARDS has makes no such shard, so no log can go there", async () => {
   const api = await fourShards();
   stop(api, "main", 1, 2, 3);
   const wrong = configured(api, "16");
@@ -174,7 +174,7 @@ describe("a tenant", () => {
   });
 
   test("with endless logs can't make a page of tenants pass the bound on calls", async () => {
-    const api = new Harness({ LOCAL: "on", SHARDS: "16" });
+    const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "16" });
     await api.bootstrap();
     for (let at = 0; at < 20; at += 1) await limit(api, `t${at}`);
     const ask = api.nodes.ask.bind(api.nodes);

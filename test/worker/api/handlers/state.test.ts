@@ -81,6 +81,9 @@ test.each([
 test("a cluster that is not bootstrapped shows the Worker's handlers", async ({ onTestFinished }) => {
   declarations.push(define("bill", { logs: "*" }, { form: "record", run: () => {} }));
   onTestFinished(() => void declarations.pop());
-  const { json } = await new Harness({ LOCAL: "on", SHARDS: "4" }).send("GET", "/v1/handlers");
+  const { json } = await new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "4" }).send(
+    "GET",
+    "/v1/handlers",
+  );
   expect(json.handlers).toMatchObject([{ name: "bill", status: "active", lag: 0, complete: true }]);
 });

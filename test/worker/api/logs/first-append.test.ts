@@ -22,10 +22,13 @@ test.each([`${path}?create=false`, "/v1/stream/a"])("an append to %s creates no 
 });
 
 test("an append creates a log only if its token allows that", async () => {
-  const JWT_SECRET = "a secret that is long enough to sign tokens";
-  const api = new Harness({ JWT_SECRET });
+  const TIMBERLINE_JWT_SECRET = "a secret that is long enough to sign tokens";
+  const api = new Harness({ TIMBERLINE_JWT_SECRET });
   const append = async (...actions: string[]) => {
-    const token = await sign({ actions, prefix: "a", exp: Math.floor(Date.now() / 1_000) + 600 }, JWT_SECRET);
+    const token = await sign(
+      { actions, prefix: "a", exp: Math.floor(Date.now() / 1_000) + 600 },
+      TIMBERLINE_JWT_SECRET,
+    );
     return api.sendJson("POST", path, batch, { Authorization: `Bearer ${token}` });
   };
   const detail = `There is no log a. The token does not allow "admin", so it can't create the log.`;

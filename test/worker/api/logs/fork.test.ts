@@ -106,9 +106,9 @@ describe("a fork is refused", () => {
 });
 
 describe.each(["native", "Durable Streams"])("the token for a fork in the %s API", (kind) => {
-  const JWT_SECRET = "a-secret";
+  const TIMBERLINE_JWT_SECRET = "a-secret";
   const bearer = async (actions: readonly string[], prefix: string) => ({
-    Authorization: `Bearer ${await sign({ actions, prefix }, JWT_SECRET, "HS256")}`,
+    Authorization: `Bearer ${await sign({ actions, prefix }, TIMBERLINE_JWT_SECRET, "HS256")}`,
   });
 
   test.each([
@@ -120,7 +120,7 @@ describe.each(["native", "Durable Streams"])("the token for a fork in the %s API
     // The answer does not tell whether a log of another tenant exists.
     [["admin", "read"], "theirs-absent", 403],
   ])("with %j and the source %s gets %i", async (actions, source, status) => {
-    const guarded = new Harness({ JWT_SECRET });
+    const guarded = new Harness({ TIMBERLINE_JWT_SECRET });
     const admin = { headers: await bearer(["admin", "read"], "") };
     for (const log of ["mine", "theirs"]) await guarded.send("PUT", `/v1/logs/${log}`, admin);
     const headers = await bearer(actions, "mine");

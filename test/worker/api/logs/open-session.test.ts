@@ -88,7 +88,7 @@ describe("a socket is opened", () => {
   });
 
   beforeEach(async () => {
-    api = new Harness({ JWT_SECRET: secret });
+    api = new Harness({ TIMBERLINE_JWT_SECRET: secret });
     const headers = await bearer({ actions: ["admin"], prefix: "" });
     await api.send("PUT", "/v1/logs/a", { headers });
   });
@@ -128,7 +128,7 @@ describe("an event stream", () => {
   });
 
   test("does no work of its own more than once a second, whatever its reader asks for", async () => {
-    api = new Harness({ LOCAL: "on" });
+    api = new Harness({ TIMBERLINE_LOCAL: "on" });
     await api.send("PUT", "/v1/logs/a");
     vi.useFakeTimers();
     const beganAt = Date.now();
@@ -141,7 +141,7 @@ describe("an event stream", () => {
     const exp = Math.floor(Date.now() / 1_000) + 60;
     const token = await sign({ actions: ["admin", "read"], prefix: "", exp }, secret);
     const headers = { Accept: "text/event-stream", Authorization: `Bearer ${token}` };
-    api = new Harness({ JWT_SECRET: secret });
+    api = new Harness({ TIMBERLINE_JWT_SECRET: secret });
     await api.send("PUT", "/v1/logs/a", { headers });
     vi.useFakeTimers();
     api.now = (exp + CLOCK_TOLERANCE_S) * 1_000 - 60_000;

@@ -3,7 +3,11 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { RESULT_LENGTH_MAX } from "../../../../src/worker/api/mcp/tools.ts";
 import { Harness, problem } from "../harness.ts";
 
-const secured = { MCP: "on", ADMIN_TOKEN: "t", JWT_SECRET: "a secret of a good length, for tests" };
+const secured = {
+  TIMBERLINE_MCP: "on",
+  TIMBERLINE_ADMIN_TOKEN: "t",
+  TIMBERLINE_JWT_SECRET: "a secret of a good length, for tests",
+};
 const admin = { Authorization: "Bearer t" };
 const rpc = (method: string, params: object = {}) => ({ jsonrpc: "2.0", id: 1, method, params });
 
@@ -20,13 +24,17 @@ async function call(name: string, input: object, headers: Record<string, string>
 }
 
 const bearerOf = async (claims: object) => ({
-  Authorization: `Bearer ${await sign({ ...claims }, secured.JWT_SECRET, "HS256")}`,
+  Authorization: `Bearer ${await sign({ ...claims }, secured.TIMBERLINE_JWT_SECRET, "HS256")}`,
 });
 
 describe("the server", () => {
   test("is off unless the variable turns it on", async () => {
-    const ping = (MCP?: string) =>
-      new Harness({ LOCAL: "on", ...(MCP && { MCP }) }).sendJson("POST", "/mcp", rpc("ping"));
+    const ping = (TIMBERLINE_MCP?: string) =>
+      new Harness({ TIMBERLINE_LOCAL: "on", ...(TIMBERLINE_MCP && { TIMBERLINE_MCP }) }).sendJson(
+        "POST",
+        "/mcp",
+        rpc("ping"),
+      );
     expect(await ping()).toMatchObject(problem(404, "route-not-found"));
     expect(await ping("off")).toMatchObject(problem(404, "route-not-found"));
     expect(await ping("true")).toMatchObject(problem(500, "misconfigured"));
@@ -42,14 +50,14 @@ describe("the server", () => {
     );
   });
 
-  test("refuses pages of other origins, unless they are in CORS_ORIGINS", async () => {
+  test("refuses pages of other origins, unless they are in TIMBERLINE_CORS_ORIGINS", async () => {
     const ping = (vars: object, Origin: string) =>
       new Harness(vars).sendJson("POST", "/mcp", rpc("ping"), { ...admin, Origin });
     const page = "https://app.example";
-    for (const vars of [secured, { MCP: "on", LOCAL: "on" }]) {
+    for (const vars of [secured, { TIMBERLINE_MCP: "on", TIMBERLINE_LOCAL: "on" }]) {
       for (const origin of [page, "null"])
         expect(await ping(vars, origin)).toMatchObject(problem(403, "origin-refused"));
-      expect((await ping({ ...vars, CORS_ORIGINS: page }, page)).status).toBe(200);
+      expect((await ping({ ...vars, TIMBERLINE_CORS_ORIGINS: page }, page)).status).toBe(200);
     }
   });
 

@@ -56,7 +56,7 @@ describe("metrics", () => {
   });
 
   test("name the cluster, once it is bootstrapped", async () => {
-    api = api.deployed({ CLUSTER: "one" });
+    api = api.deployed({ TIMBERLINE_CLUSTER: "one" });
     expect(await api.send("GET", "/metrics")).toMatchObject(problem(404, "cluster-not-found"));
     await api.bootstrap();
     const { text } = await api.send("GET", "/metrics");

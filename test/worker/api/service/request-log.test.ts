@@ -16,7 +16,7 @@ test("no request is logged unless the operator wants it, and the nodes hear of n
 });
 
 test("a logged request has a line with its trace and outcome, without its query, and its nodes get the trace", async () => {
-  const api = new Harness({ LOCAL: "on", LOG_REQUESTS: "1" });
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_LOG_REQUESTS: "1" });
   await api.send("PUT", "/v1/logs/a", { headers });
   await api.send("GET", "/v1/logs/b?access_token=secret", { headers });
   const common = { kind: "request", trace_id: traceId, duration_ms: expect.any(Number) };
@@ -30,7 +30,7 @@ test("a logged request has a line with its trace and outcome, without its query,
 });
 
 test("a share of the requests is logged", async () => {
-  const api = new Harness({ LOCAL: "on", LOG_REQUESTS: "0.3" });
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_LOG_REQUESTS: "0.3" });
   // The last digits decide.
   const ending = (digits: string) => ({ traceparent: headers.traceparent.replace("0e0e4736", digits) });
   for (const digits of ["00000000", "ffffffff"]) {
@@ -40,7 +40,7 @@ test("a share of the requests is logged", async () => {
   expect(lines().map(({ trace_id }) => trace_id.slice(-1))).toEqual(["0"]);
 });
 
-test.each(["x", "", "2", "-1"])("LOG_REQUESTS=%s is refused", async (LOG_REQUESTS) => {
-  const api = new Harness({ LOCAL: "on", LOG_REQUESTS });
+test.each(["x", "", "2", "-1"])("TIMBERLINE_LOG_REQUESTS=%s is refused", async (TIMBERLINE_LOG_REQUESTS) => {
+  const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_LOG_REQUESTS });
   expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(500, "misconfigured"));
 });
