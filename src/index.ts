@@ -8,6 +8,7 @@ export type { HandlerContext, HandlerOptions, HandlerRecord } from "./runner/def
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
 export { handle, handleBatch } from "./runner/handle.ts";
 export { client } from "./worker/own-client.ts";
+export { scheduled } from "./worker/scheduled.ts";
 export type { FollowedLog } from "./worker/service.ts";
 export { type TimberlineOptions, timberline } from "./worker/timberline.ts";
 export {

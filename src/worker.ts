@@ -1,4 +1,5 @@
 import type { Env } from "./protocol/platform/env.ts";
+import { scheduled } from "./worker/scheduled.ts";
 import { wholeApp } from "./worker/timberline.ts";
 
 export { TimberlineNode } from "./node/timberline-node.ts";
@@ -8,9 +9,5 @@ export { TimberlineService } from "./worker/service.ts";
 
 export default {
   fetch: (request: Request, env: Env, ctx?: ExecutionContext) => wholeApp.fetch(request, env, ctx),
-  /** For a cron trigger. */
-  async scheduled({ scheduledTime }: ScheduledController, env: Env): Promise<void> {
-    const { backUpOnSchedule } = await import("./worker/scheduled-backups.ts");
-    await backUpOnSchedule(env, scheduledTime);
-  },
+  scheduled,
 } satisfies ExportedHandler<Env>;

@@ -22,6 +22,11 @@ export function createWholeApp(api: Api): LazyApp {
 
 /** Options in code. Each option overrides its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
+  /**
+   * The path of the API, such as `/api/log`, if you call `fetch` yourself. Other paths get 404. Leave it out
+   * with Hono's `app.route`, which has the path already.
+   */
+  readonly basePath?: string;
   /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `TIMBERLINE_REGIONS`. */
   readonly regions?: readonly Region[];
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
@@ -43,6 +48,10 @@ export const wholeApp = createWholeApp(api);
 /**
  * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
  * @param options the settings in code; all other settings are variables
+ * @throws TypeError if `basePath` is not a plain path that begins with a slash
+ * @example
+ * const api = timberline({ basePath: "/api/log" });
+ * export default { fetch: api.fetch };
  */
 export function timberline<Bindings extends object = Cloudflare.Env>({
   regions,
@@ -58,10 +67,12 @@ const prefixLengthMax = 1_000;
 /** Makes an app a part of another app, under any path. */
 export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
-  { origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
+  { basePath = "/", origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
 ): Hono<{ Bindings: Bindings }> {
+  if (!/^\/[^*?#]*$/.test(basePath))
+    throw new TypeError(`basePath must be a path such as "/api/log", but is "${basePath}".`);
   const vars = origins && { TIMBERLINE_CORS_ORIGINS: [origins].flat().join(",") };
-  return new Hono<{ Bindings: Bindings }>().all("*", (c) => {
+  return new Hono<{ Bindings: Bindings }>().all(`${basePath.replace(/\/$/, "")}/*`, (c) => {
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");

@@ -1,5 +1,5 @@
 import { Hono } from "hono";
-import server, { timberline } from "timberline";
+import { scheduled, timberline } from "timberline";
 
 // The cache and the Durable Objects that wrangler.toml names.
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "timberline";
@@ -11,4 +11,4 @@ const app = new Hono();
 app.route("/", timberline());
 
 // With a cron trigger and a bucket, `scheduled` makes backups.
-export default { fetch: app.fetch, scheduled: server.scheduled };
+export default { fetch: app.fetch, scheduled };

@@ -202,3 +202,19 @@ test("a Worker may have another copy of Hono than the package", async () => {
   const answer = await app.request("/a/b/v1/logs");
   expect(await answer.json()).toEqual({ prefix: "/a/b", path: "/v1/logs" });
 });
+
+describe("a base path", () => {
+  const inner = { fetch: (_request: Request, env?: unknown) => Response.json(Object(env).mount) };
+
+  test.each(["/api/log", "/api/log/"])("%s mounts the API in a Worker without Hono", async (basePath) => {
+    const { fetch } = mounted(inner, { basePath });
+    const get = async (path: string) => fetch(new Request(`https://site.test${path}`), {});
+    expect(await (await get("/api/log/v1/logs")).json()).toEqual({ prefix: "/api/log", path: "/v1/logs" });
+    expect(await (await get("/api/log")).json()).toEqual({ prefix: "/api/log", path: "/" });
+    for (const other of ["/v1/logs", "/api/login"]) expect((await get(other)).status).toBe(404);
+  });
+
+  test.each(["log", "/log/*", "https://site.test/log"])("%s is refused", (basePath) => {
+    expect(() => mounted(inner, { basePath })).toThrow("basePath must be a path");
+  });
+});
