@@ -15,8 +15,9 @@ function install(folder: string): void {
   if (existsSync(join(cwd, stamp)) && read(stamp) === wanted) return;
   console.log(`Installing the packages of ${folder}/`);
   execSync("npm ci --prefer-offline --no-audit --no-fund", { cwd, stdio: "inherit" });
-  // A test must get the same copy of zod or jose as the source, or `instanceof` fails. Without a copy here, Node finds the root's.
-  for (const name of Object.keys(manifest().dependencies))
+  // A test must get the same copy of zod or Vite as the rest, or `instanceof` fails. Without a copy here,
+  // Node finds the root's.
+  for (const name of [...Object.keys(manifest().dependencies), "miniflare", "vite", "wrangler"])
     rmSync(join(cwd, "node_modules", name), { recursive: true, force: true });
   // Written last, so an interrupted installation is repeated.
   writeFileSync(join(cwd, stamp), wanted);
