@@ -2,6 +2,7 @@
  * The entry point of `timberline`: the server, for a Worker of your own.
  * @module timberline
  */
+export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
 export type { HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";

@@ -38,6 +38,7 @@ const above: Readonly<Record<string, RegExp>> = {
   "worker/api": /^worker\/streams\//,
   "worker/streams": /^worker\/api\//,
   "client/ai": /^(?!client\/)/,
+  "client/react": /^(?!client\/|react$)/,
   "tools/local": /^(core|routing|protocol\/transport)\//,
 };
 
@@ -103,4 +104,10 @@ test("the client shares two small rules with the server, and a browser loads no 
   const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
   const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
   expect([...foreign].sort()).toEqual(["core/soft-invariant.ts", "protocol/transport/settling.ts"]);
+});
+
+test("only timberline/react needs React, which is an optional peer dependency", () => {
+  const imports = filesIn(".").flatMap(importsOf);
+  const users = imports.filter(({ target }) => target === "react" || target === "client/react/index.ts");
+  expect(users.map(({ file }) => file)).toEqual(["client/react/index.ts"]);
 });

@@ -48,6 +48,8 @@ export interface Call {
   readonly history?: History | undefined;
   /** How long the server may wait before it answers, ms. */
   readonly waitMs?: number;
+  /** Replaces the client's option of this name. */
+  readonly retryForMs?: number | undefined;
 }
 
 /** A request whose body and answer are JSON. */
@@ -59,7 +61,8 @@ interface JsonCall extends Omit<Call, "method" | "path" | "body"> {
 /** Sends requests to the cluster, and repeats them as long as that is safe and may help. */
 export class Connection {
   readonly options: TimberlineOptions;
-  readonly #root: string;
+  /** The absolute address of the API. Null: it is a path, and there is no page. */
+  readonly #root: string | null;
   /** The newest committed index that this client has seen. */
   #index = 0;
   /** Whether Timberline has answered at this address, or is expected to. Otherwise the address may be wrong. */
@@ -67,15 +70,14 @@ export class Connection {
 
   constructor(options: TimberlineOptions) {
     this.options = options;
-    if (!/^https?:/.test(String(options.url)))
-      throw new TypeError(`"${options.url}" does not begin with http:// or https://.`);
-    const { username, password, search, hash } = new URL(options.url);
-    if (username + password !== "")
-      throw new TypeError("The address has a user name or a password, but Timberline takes a token.");
-    if (search + hash !== "")
-      throw new TypeError(`Leave ${search}${hash} out of the address: the API is below it.`);
     this.#isKnown = options.retryForMs !== undefined;
-    this.#root = String(options.url).replace(/\/+$/, "");
+    this.#root = rootOf(String(options.url));
+  }
+
+  /** Only a request fails for lack of a page, because server rendering also loads a page's modules. */
+  #requireRoot(): string {
+    if (this.#root !== null) return this.#root;
+    throw new TypeError(`Outside of a page, "${this.options.url}" must begin with http:// or https://.`);
   }
 
   /** A read with this `min_index` sees all that this client appended or read before. */
@@ -92,7 +94,7 @@ export class Connection {
     const search = new URLSearchParams(
       Object.fromEntries(given.map(([name, value]) => [name, String(value)])),
     ).toString();
-    return this.#root + (path.startsWith("/") ? path : `/v1/${path}`) + (search && `?${search}`);
+    return this.#requireRoot() + (path.startsWith("/") ? path : `/v1/${path}`) + (search && `?${search}`);
   }
 
   /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */
@@ -129,6 +131,7 @@ export class Connection {
    * have happened, the error is an `OutcomeUnknownError`.
    */
   async request<T>(call: Call, read: (answer: Answer) => T): Promise<T> {
+    this.#requireRoot();
     const { history = { isUncertain: false }, signal } = call;
     try {
       return await this.#retry(call, history, read);
@@ -168,7 +171,7 @@ export class Connection {
   async #retry<T>(call: Call, history: History, read: (answer: Answer) => T): Promise<T> {
     const { signal } = call;
     const isRead = (call.method ?? "GET") === "GET";
-    const deadline = performance.now() + (this.options.retryForMs ?? retryForMs);
+    const deadline = performance.now() + (call.retryForMs ?? this.options.retryForMs ?? retryForMs);
     let refusedToken: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const token = await this.token(signal, refusedToken);
@@ -211,7 +214,7 @@ export class Connection {
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {
       result =
-        answer === null ? unanswered(this.#root, error, this.#isKnown) : unread(answer, error, this.#isKnown);
+        answer === null ? unanswered(this.#requireRoot(), error, this.#isKnown) : unread(answer, error, this.#isKnown);
     }
     this.#isKnown ||= "value" in result || !isProblem(result.error, "unreachable", "unexpected-answer");
     this.options.onAttempt?.({
@@ -224,6 +227,22 @@ export class Connection {
     });
     return result;
   }
+}
+
+/** An absolute address without a slash at its end; null for a path outside of a page. Throws a `TypeError`. */
+function rootOf(url: string): string | null {
+  const isPath = /^\.{0,2}\//.test(url);
+  if (!isPath && !/^https?:/.test(url))
+    throw new TypeError(`"${url}" does not begin with http:// or https://.`);
+  const page = isPath ? (globalThis as { location?: { href: string } }).location?.href : url;
+  if (page === undefined) return null;
+  const { username, password, origin, pathname, search, hash } = new URL(url, page);
+  // A path inherits the login in its page's address, which `origin` leaves out.
+  if (!isPath && username + password !== "")
+    throw new TypeError("The address has a user name or a password, but Timberline takes a token.");
+  if (search + hash !== "")
+    throw new TypeError(`Leave ${search}${hash} out of the address: the API is below it.`);
+  return (origin + pathname).replace(/\/+$/, "");
 }
 
 /** The path of a log, or of something below it, such as `records`. */

@@ -6,6 +6,7 @@ import { piecesOf } from "./failure.ts";
 import { backoffMs, pause, whenAborted } from "./pause.ts";
 import {
   type PageOptions,
+  type PageRequest,
   type Position,
   pageOfLoop,
   type ReadOptions,
@@ -17,7 +18,7 @@ import {
 import { Heartbeat, Socket, webSocketOf } from "./socket.ts";
 
 /** Where a live reader begins, and by which connection. */
-export interface TailOptions<From = Position> extends Pick<ReadOptions, "consistency" | "signal"> {
+export interface TailOptions<From = Position> extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
@@ -25,6 +26,11 @@ export interface TailOptions<From = Position> extends Pick<ReadOptions, "consist
    * @default none
    */
   readonly onCaughtUp?: () => void;
+  /**
+   * Called with `live` whenever the loop has caught up, and with `connecting` when its connection is lost.
+   * @default none
+   */
+  readonly onStatus?: (status: "connecting" | "live") => void;
   /**
    * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
    * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is read `cached`
@@ -73,6 +79,9 @@ export class LiveReader {
   #failures = 0;
   /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
+  /** The log's tail in the first page since a connection was lost. Null: there is no such page yet. */
+  #liveAt: number | null = null;
+  #isLive = false;
   /** When the server last said that the log is crowded. For `retryMs` after that, the live reader polls through the cache. */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
@@ -92,6 +101,7 @@ export class LiveReader {
     this.#catchUpTo = page.tail;
     for (;;) {
       this.#next = page.next;
+      this.#liveAt ??= page.tail;
       yield page;
       this.#taken();
       if (page.closed) return;
@@ -112,10 +122,15 @@ export class LiveReader {
     return consistency ?? (isCrowded ? "cached" : undefined);
   }
 
+  /** A log that has had a record exists. Without the parameter, all its readers share the same cached pages. */
+  get #allowMissing(): boolean {
+    return this.#options.allowMissing === true && this.#next === 0;
+  }
+
   /** Follows the log over one connection. */
   async *#follow(transport: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
     const beganAt = performance.now();
-    const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency) };
+    const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing) };
     let isOpen = false;
     const live =
       transport === "websocket"
@@ -131,6 +146,7 @@ export class LiveReader {
       yield { records: update };
       this.#taken();
     }
+    this.#lost();
     if (!isOpen) {
       this.#transportsFailed += 1;
       this.#transportFailedAt = performance.now();
@@ -141,16 +157,37 @@ export class LiveReader {
 
   /** The caller has handled the records so far, and asks for more. */
   #taken(): void {
+    if (!this.#isLive && this.#next >= (this.#liveAt ?? Infinity)) {
+      this.#isLive = true;
+      this.#options.onStatus?.("live");
+    }
     if (this.#next < this.#catchUpTo) return;
     this.#catchUpTo = Number.POSITIVE_INFINITY;
     this.#options.onCaughtUp?.();
   }
 
+  #lost(): void {
+    if (this.#isLive && !this.#signal.aborted) this.#options.onStatus?.("connecting");
+    this.#isLive = false;
+    this.#liveAt = null;
+  }
+
   async #poll(): Promise<WirePage> {
     const beganAt = performance.now();
-    const page = await this.#nextPage({ waitMs: pollMs });
+    const page = await (this.#options.onStatus ? this.#pollOnce() : this.#nextPage({ waitMs: pollMs }));
     if (page.records.length === 0 && !page.closed) await this.#backOff(beganAt);
     return page;
+  }
+
+  /** Retries of a long poll would hide an outage, and its end too. So a request without a wait follows. */
+  async #pollOnce(): Promise<WirePage> {
+    try {
+      return await this.#page({ from: this.#next, waitMs: pollMs, retryForMs: 0 });
+    } catch (error) {
+      if (isRefusal(error)) throw error;
+      this.#lost();
+      return this.#nextPage();
+    }
   }
 
   /** Pauses before the next attempt. The pause grows with each short attempt in a row. */
@@ -171,10 +208,10 @@ export class LiveReader {
     }
   }
 
-  async #page(options: PageOptions): Promise<WirePage> {
+  async #page(options: PageRequest): Promise<WirePage> {
     const { from } = this.#options;
     const consistency = this.#consistency;
-    const all = { ...options, maxBytes: pageBytes, signal: this.#signal };
+    const all = { ...options, maxBytes: pageBytes, allowMissing: this.#allowMissing, signal: this.#signal };
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {

@@ -48,14 +48,15 @@ export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "
  */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
+  /** Checks each value that is appended or read. */
+  readonly schema: Schema<In, Out>;
   readonly #connection: Connection;
-  readonly #schema: Schema<In, Out>;
   readonly #pool: ProducerPool;
 
   constructor(name: string, connection: Connection, schema: Schema<In, Out>, pool: ProducerPool) {
     this.name = name;
     this.#connection = connection;
-    this.#schema = schema;
+    this.schema = schema;
     this.#pool = pool;
   }
 
@@ -70,7 +71,7 @@ export class Log<In = unknown, Out = In> {
     records: RecordInput<In> | readonly RecordInput<In>[],
     options: AppendOptions = {},
   ): Promise<Appended> {
-    const batch = await encodeBatch(this.#schema, Array.isArray(records) ? records : [records]);
+    const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
     const send = (producer: ProducerBatch): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, options);
     const { id } = options;
@@ -82,7 +83,7 @@ export class Log<In = unknown, Out = In> {
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
-    return new Producer(this.#connection, this.name, this.#schema, options);
+    return new Producer(this.#connection, this.name, this.schema, options);
   }
 
   /**
@@ -96,7 +97,7 @@ export class Log<In = unknown, Out = In> {
       ttlS: __,
       ...page
     } = await wirePage(this.#connection, this.#path("records"), options);
-    const records = await decode(this.#schema, page.records);
+    const records = await decode(this.schema, page.records);
     return { ...page, records, ...(snapshot && { snapshot: decodeSnapshot<State>(snapshot) }) };
   }
 
@@ -117,7 +118,7 @@ export class Log<In = unknown, Out = In> {
     const pageAt = (range: PageOptions) =>
       pageOfLoop(this.#connection, this.#path("records"), options.from, range);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
-    return new Records((signal) => decodePages(this.#schema, pages(signal)), options.signal);
+    return new Records((signal) => decodePages(this.schema, pages(signal)), options.signal);
   }
 
   /**
@@ -135,7 +136,7 @@ export class Log<In = unknown, Out = In> {
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
     const open = (stop: AbortSignal) =>
       new LiveReader(this.#connection, this.#path("records"), options, stop);
-    return new Records((signal) => decodePages(this.#schema, open(signal).pages()), options.signal);
+    return new Records((signal) => decodePages(this.schema, open(signal).pages()), options.signal);
   }
 
   /**

@@ -23,7 +23,10 @@ export interface Attempt {
 
 /** How a client reaches its cluster. */
 export interface TimberlineOptions {
-  /** Where the API is, with the prefix of the Worker if it has one: `https://log.example` or `https://site.example/log`. */
+  /**
+   * Where the API is: `https://log.example`, `https://site.example/log`, or in a page a path like `/api/log`.
+   * Outside of a page, a client with a path can be made, but its requests throw a `TypeError`.
+   */
   readonly url: string | URL;
   /** The token for all requests. A local cluster needs none. @default no token */
   readonly token?: TokenSource | undefined;

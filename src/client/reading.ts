@@ -57,7 +57,16 @@ export interface PageOptions extends ReadOptions<Start> {
   readonly maxBytes?: number;
   /** How long to wait if there is no record yet, ms; at most 30,000. A long wait costs less than many requests. @default 0 */
   readonly waitMs?: number;
+  /**
+   * Reads a log that does not exist yet as an empty one, so that the reader can wait for its first record. A
+   * deleted log is still `log-not-found`. It has no effect for an anonymous reader of public logs.
+   * @default false
+   */
+  readonly allowMissing?: boolean | undefined;
 }
+
+/** The request for a page. */
+export type PageRequest = PageOptions & Pick<Call, "retryForMs">;
 
 /** Records, and where the next ones are. */
 export interface Page<Json = unknown, State = unknown> {
@@ -91,13 +100,14 @@ export function consistencyQuery(connection: Connection, consistency: ReadOption
 }
 
 /** As `consistencyQuery`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
-export const recordsQuery = (connection: Connection, consistency: ReadOptions["consistency"]): Query => ({
+export const recordsQuery = (connection: Connection, consistency: ReadOptions["consistency"], allowMissing = false): Query => ({
   consistency,
+  allow_missing: allowMissing || undefined,
   ...consistencyQuery(connection, consistency),
 });
 
 /** One page, with its records as they came. */
-export function wirePage(connection: Connection, path: string, options: PageOptions): Promise<WirePage> {
+export function wirePage(connection: Connection, path: string, options: PageRequest): Promise<WirePage> {
   const call = callOf(connection, path, "application/json", options);
   return connection.request(call, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
@@ -121,7 +131,7 @@ export async function pageOfLoop(
   connection: Connection,
   path: string,
   start: Start | undefined,
-  options: PageOptions,
+  options: PageRequest,
 ): Promise<WirePage> {
   try {
     return await wirePage(connection, path, options);
@@ -173,16 +183,17 @@ export function readLines(
   return readPages(options, (range) => linesPage(connection, path, range));
 }
 
-function callOf(connection: Connection, path: string, accept: string, options: PageOptions): Call {
-  const { from, until, limit, maxBytes, waitMs, consistency, signal } = options;
+function callOf(connection: Connection, path: string, accept: string, options: PageRequest): Call {
+  const { from, until, limit, maxBytes, waitMs, consistency, allowMissing, retryForMs, signal } = options;
   const position = from === undefined ? undefined : fromParameter(from);
   const query = { from: position, until, limit, max_bytes: maxBytes, wait: waitMs };
   return {
     path,
-    query: { ...query, ...recordsQuery(connection, consistency) },
+    query: { ...query, ...recordsQuery(connection, consistency, allowMissing) },
     headers: { Accept: accept },
     signal,
     waitMs: waitMs ?? 0,
+    retryForMs,
   };
 }
 

@@ -6,6 +6,7 @@ import { Connection, type Query } from "./connection.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
+import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyQuery, type ReadOptions } from "./reading.ts";
@@ -62,13 +63,15 @@ export class Timberline {
   }
 
   /**
-   * A log, by its name. No request is sent. With a schema, its records have JSON values of that type.
+   * A log, by its name or from `defineLog`. No request is sent. A schema types and checks its JSON values.
+   * `client.log<Order>("orders")` only types them.
    * @example const orders = client.log("orders", { schema: z.object({ id: z.int() }) });
    */
-  log(name: string): Log;
+  log<In = unknown, Out = In>(log: string | LogDefinition<In, Out>): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
-  log<In, Out>(name: string, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
-    return new Log(name, this.#connection, options.schema, this.#poolOf(name));
+  log<In, Out>(log: string | LogDefinition<In, Out>, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
+    const { name, schema = options.schema } = definitionOf(log);
+    return new Log(name, this.#connection, schema, this.#poolOf(name));
   }
 
   /**

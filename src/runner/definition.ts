@@ -1,14 +1,18 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
+import { type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
 import { HANDLER_NAME } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
 
 /** Which records a handler gets, and what happens if it fails. */
-export interface HandlerOptions<Json = unknown> {
-  /** A log's name, or a pattern such as `orders/*`: `*` is one part between slashes, `**` any number. */
-  readonly logs: string;
+export interface HandlerOptions<Json = unknown, Param extends string = string> {
+  /**
+   * A log or a family from `defineLog`, which brings its schema. Or a log's name, or a pattern such as
+   * `orders/*`: `*` is one part between slashes, `**` any number.
+   */
+  readonly logs: string | LogDefinition<unknown, Json> | LogFamily<Param, unknown, Json>;
   /**
    * Where a new handler begins: at the earliest records, at a time in the past, or at the `tail`. That is one
    * minute before the cluster first runs the handler, so that no append after the deployment is skipped.
@@ -50,16 +54,18 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
 }
 
 /** The second argument of a handler's function. */
-export interface HandlerContext<Bindings = unknown> {
+export interface HandlerContext<Bindings = unknown, Param extends string = string> {
   /**
    * Appends a record to any log, exactly once and in order, if the function succeeds. It creates a log whose
    * name is new. Throws `NonRetryableError` for a bad record, and beyond 1,000 records, 1 MiB or 100 logs in
-   * one call of the function.
+   * one call of the function. A log from `defineLog` takes only values that fit its schema.
    * @example emit("invoices", { json: { total: 12 } });
    */
-  readonly emit: (log: string, record: RecordInput) => void;
+  readonly emit: <In = unknown>(log: string | LogDefinition<In, unknown>, record: RecordInput<NoInfer<In>>) => void;
   /** The name of the log that the records come from. */
   readonly log: string;
+  /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */
+  readonly params: Readonly<Record<Param, string>>;
   /** 1, and one more each time that this record has failed. */
   readonly attempts: number;
   /** Aborted when the call's time is over. Pass it to `fetch`: the next attempt does not wait for this one. */
@@ -72,6 +78,8 @@ export interface HandlerContext<Bindings = unknown> {
 export interface Definition extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly allowLoops: boolean;
+  /** The parameters in the name of one of its logs. */
+  paramsOf(log: string): HandlerContext["params"];
   /** Gets one record, or a list of them, as `form` says. */
   run(input: unknown, context: HandlerContext): unknown;
 }
@@ -84,7 +92,8 @@ export function define(
   options: HandlerOptions,
   { form, run }: Pick<Definition, "form" | "run">,
 ): Definition {
-  const { logs, from = "earliest", schema, onFailure = "dead-letter", allowLoops = false } = options;
+  const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
+  const { from = "earliest", onFailure = "dead-letter", allowLoops = false } = options;
   const check = (holds: boolean, rule: string): void => {
     if (!holds) throw new TypeError(`The handler "${name}": ${rule}.`);
   };
@@ -96,6 +105,7 @@ export function define(
   check(HANDLER_NAME.test(name), "a name has up to 64 letters, digits and ._-");
   const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
   check(isPattern, "logs must be a log's name, in which whole parts between slashes may be * or **");
+  check(schema === (options.schema ?? schema), "its logs have a schema already, so leave out schema");
   // At the top level of a Worker, `new Date()` is the year 1970.
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
@@ -114,6 +124,28 @@ export function define(
     form,
     schema,
     allowLoops,
+    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, log.split("/")[at] ?? ""])),
     run,
   };
+}
+
+/** The logs of a handler. */
+interface Source {
+  readonly pattern: string;
+  /** Each parameter, with the number of its part in a log's name. */
+  readonly params: readonly (readonly [string, number])[];
+  readonly schema?: StandardSchemaV1 | undefined;
+}
+
+function sourceOf(logs: HandlerOptions["logs"]): Source {
+  if (typeof logs !== "object" || logs === null) return { pattern: logs, params: [] };
+  if (!("pattern" in logs)) return { pattern: logs.name, params: [], schema: logs.schema };
+  const params: [string, number][] = [];
+  const parts = logs.pattern.split("/").map((part, at) => {
+    const param = paramIn(part);
+    if (param === undefined) return part;
+    params.push([param, at]);
+    return "*";
+  });
+  return { pattern: parts.join("/"), params, schema: logs.schema };
 }

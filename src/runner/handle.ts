@@ -20,10 +20,10 @@ export const definitions = new Map<string, Definition>();
  *   emit("invoices", { json: { order: order.seq, total: order.json.price } });
  * });
  */
-export function handle<Json = unknown, Bindings = Cloudflare.Env>(
+export function handle<Json = unknown, Bindings = Cloudflare.Env, Param extends string = string>(
   name: string,
-  options: HandlerOptions<Json>,
-  run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings>) => unknown,
+  options: HandlerOptions<Json, Param>,
+  run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param>) => unknown,
 ): void {
   register(define(name, options, { form: "record", run }));
 }
@@ -37,10 +37,10 @@ export function handle<Json = unknown, Bindings = Cloudflare.Env>(
  *   emit("click-counts", { json: clicks.length });
  * });
  */
-export function handleBatch<Json = unknown, Bindings = Cloudflare.Env>(
+export function handleBatch<Json = unknown, Bindings = Cloudflare.Env, Param extends string = string>(
   name: string,
-  options: HandlerOptions<Json>,
-  run: (records: readonly HandlerRecord<Json>[], context: HandlerContext<Bindings>) => unknown,
+  options: HandlerOptions<Json, Param>,
+  run: (records: readonly HandlerRecord<Json>[], context: HandlerContext<Bindings, Param>) => unknown,
 ): void {
   register(define(name, options, { form: "batch", run }));
 }

@@ -1,3 +1,6 @@
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { LogDefinition } from "../client/log-definition.ts";
+import { describeIssues } from "./records.ts";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
 import type { Output } from "../core/handlers/state.ts";
@@ -14,6 +17,7 @@ export const EMIT_LOGS_MAX = 100;
 const enoughBytes = 262_144;
 
 const utf8 = new TextEncoder();
+const decoder = new TextDecoder();
 
 /** Emitted records, by their logs. */
 export class Outputs {
@@ -24,9 +28,10 @@ export class Outputs {
   #framingBytes = 0;
 
   /** Adds a copy of a record. Throws `NonRetryableError` for a bad one, and for too much output. */
-  add(log: string, input: RecordInput): void {
+  add(log: string, input: RecordInput, schema?: StandardSchemaV1): void {
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not the name of a log`);
     const record = toRecord((input ?? {}) as Partial<ClientRecord>);
+    if (schema !== undefined) assertFits(record, schema, log);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (this.#records.size === EMIT_LOGS_MAX && !this.#records.has(log))
@@ -63,6 +68,25 @@ export class Outputs {
       })),
     );
   }
+}
+
+/** The log that `emit` was given. Untyped code may pass anything, so `Outputs.add` checks the name. */
+export function targetOf(log: string | LogDefinition): LogDefinition {
+  if (typeof log !== "object" || log === null) return { name: log, schema: undefined };
+  if ("pattern" in log) throw invalid(`"${log.pattern}" is a family of logs. Choose one with of()`);
+  return log;
+}
+
+/** Checks the value as its readers will get it: a `Date`, for example, has become a string. */
+function assertFits({ format, value }: LogRecord, schema: StandardSchemaV1, log: string): void {
+  if (format !== "json") throw invalid(`${log} has a schema, and takes only json`);
+  const result = schema["~standard"].validate(JSON.parse(decoder.decode(value)));
+  if (result instanceof Promise) {
+    result.catch(() => undefined);
+    throw invalid(`the schema of ${log} is asynchronous, or has thrown`);
+  }
+  if (result.issues !== undefined)
+    throw invalid(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
 }
 
 function* batchesOf(records: readonly LogRecord[]): Iterable<LogRecord[]> {

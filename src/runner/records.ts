@@ -48,10 +48,7 @@ function idOf(secret: string, record: string): string {
 export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
   const result = await schema["~standard"].validate(record.json);
   if (result.issues !== undefined) {
-    const issues = result.issues
-      .map(describeIssue)
-      .join("; ")
-      .replace(/\p{Cc}/gu, "\uFFFD");
+    const issues = describeIssues(result.issues);
     const hint = record.json === undefined ? " It was not appended as JSON." : "";
     const error = new NonRetryableError(`The record does not fit the schema: ${issues}.${hint}`);
     // No code of the user is on this stack.
@@ -59,6 +56,11 @@ export async function validate(record: HandlerRecord, schema: StandardSchemaV1):
     throw error;
   }
   Object.assign(record, { json: result.value });
+}
+
+/** Why a value does not fit its schema, in one line that names the fields. */
+export function describeIssues(issues: readonly StandardSchemaV1.Issue[]): string {
+  return issues.map(describeIssue).join("; ").replace(/\p{Cc}/gu, "\uFFFD");
 }
 
 function describeIssue({ path = [], message }: StandardSchemaV1.Issue): string {

@@ -13,7 +13,7 @@ import { handles } from "../core/handlers/plan.ts";
 import type { After } from "../protocol/transport/time.ts";
 import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
 import { failureOf } from "./errors.ts";
-import { invalid, Outputs } from "./outputs.ts";
+import { invalid, Outputs, targetOf } from "./outputs.ts";
 import { recordsOf, validate } from "./records.ts";
 
 /** What a runner needs from the world. A Durable Object provides it, and so does the simulator. */
@@ -39,6 +39,7 @@ const connectionsMax = 6;
 interface Run {
   readonly handler: Definition;
   readonly invocation: Invocation;
+  readonly params: HandlerContext["params"];
   readonly controller: AbortController;
   readonly outputs: Outputs;
   readonly skipped: Handled["skipped"][number][];
@@ -75,6 +76,7 @@ export class Runner {
     const run: Run = {
       handler,
       invocation,
+      params: handler.paramsOf(invocation.log),
       controller,
       outputs: new Outputs(),
       skipped: [],
@@ -146,7 +148,7 @@ export class Runner {
     const outages = this.#host.outages();
     let isOver = false;
     const context: HandlerContext = {
-      emit: (log, record) => {
+      emit: (target, record) => {
         if (isOver) {
           const error = invalid("the handler has returned already. Await the work that emits");
           // Nobody awaits that work, so nobody would see the error.
@@ -156,11 +158,13 @@ export class Runner {
           );
           throw error;
         }
+        const { name: log, schema } = targetOf(target);
         if (typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
-        emitted.add(log, record);
+        emitted.add(log, record, schema);
       },
       log: invocation.log,
+      params: run.params,
       attempts: 1 + (run.next === run.first ? invocation.attempts : 0),
       signal: controller.signal,
       env: this.#host.env,

@@ -1,0 +1,76 @@
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+
+/** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
+export interface LogDefinition<In = unknown, Out = In> {
+  readonly name: string;
+  readonly schema: StandardSchemaV1<In, Out> | undefined;
+}
+
+/** Logs that share a schema, and whose names differ in the parameters `Param`. */
+export interface LogFamily<Param extends string = string, In = unknown, Out = In> {
+  /** As it was defined, such as `users/:id/feed`. */
+  readonly pattern: string;
+  readonly schema: StandardSchemaV1<In, Out>;
+  /**
+   * One log of the family. Throws a `TypeError` unless each value begins with a letter or a digit, and has
+   * only letters, digits and `._~:-`. So no value can lead to a log outside the family.
+   * @example const mine = defineLog("users/:id/feed", z.string()).of({ id: "ada" });
+   */
+  of(params: Readonly<Record<Param, string | number>>): LogDefinition<In, Out>;
+}
+
+/** The names of a pattern's parameters. */
+type ParamsIn<Pattern extends string> = Pattern extends `${infer First}/${infer Rest}`
+  ? ParamsIn<First> | ParamsIn<Rest>
+  : Pattern extends `:${infer Param}`
+    ? Param
+    : never;
+
+const namePart = /^[A-Za-z0-9][\w.~:-]*$/;
+const namePartRule = "must begin with a letter or a digit, and have only letters, digits and ._~:-";
+
+/** The name of the parameter, if this part of a pattern is one. */
+export const paramIn = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
+
+/**
+ * Defines a log, or a family of logs, for `client.log`, `handle`, `emit` and `useLog`. They take their types
+ * from the schema, and check each value with it. No request is sent. Throws a `TypeError` for a bad name.
+ * @param name a log's name. With parameters between its slashes, as in `users/:id/feed`, it defines a family
+ * @param schema a Standard Schema, such as Zod's, for each record's `json`
+ * @example
+ * const feed = defineLog("users/:id/feed", z.object({ text: z.string() }));
+ * await client.log(feed.of({ id: "ada" })).append({ json: { text: "Hello" } });
+ */
+export function defineLog<Name extends string, In, Out>(
+  name: Name,
+  schema: StandardSchemaV1<In, Out>,
+): [ParamsIn<Name>] extends [never] ? LogDefinition<In, Out> : LogFamily<ParamsIn<Name>, In, Out>;
+export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition | LogFamily {
+  const invalid = (rule: string) => new TypeError(`The log "${name}": ${rule}.`);
+  const parts = name.split("/");
+  const params = parts.filter(paramIn);
+  if (!parts.every((part) => paramIn(part) || namePart.test(part)))
+    throw invalid(`a part that is not a parameter like :id ${namePartRule}`);
+  if (new Set(params).size < params.length) throw invalid("two parameters have the same name");
+  if (params.length === 0) return { name, schema };
+
+  const fill = (part: string, values: Readonly<Record<string, unknown>>): string => {
+    const param = paramIn(part);
+    if (param === undefined) return part;
+    const value = Number.isSafeInteger(values[param]) ? String(values[param]) : values[param];
+    if (typeof value !== "string" || !namePart.test(value)) throw invalid(`${part} ${namePartRule}`);
+    return value;
+  };
+  return {
+    pattern: name,
+    schema,
+    of: (values) => ({ name: parts.map((part) => fill(part, values)).join("/"), schema }),
+  };
+}
+
+/** A plain name as a definition. Throws a `TypeError` for a family, which only untyped code can pass. */
+export function definitionOf<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
+  if (typeof log === "string") return { name: log, schema: undefined };
+  if ("pattern" in log) throw new TypeError(`"${log.pattern}" is a family of logs. Choose one with of().`);
+  return log;
+}

@@ -1,0 +1,64 @@
+/**
+ * The entry point of `timberline/react`: a live log in a component. It needs React 18 or later.
+ * @module timberline/react
+ */
+import { useEffect, useMemo, useSyncExternalStore } from "react";
+import type { LogRecord } from "../codec.ts";
+import { definitionOf, type LogDefinition } from "../log-definition.ts";
+import type { Timberline } from "../timberline.ts";
+import { type LiveStatus, LogStore } from "./store.ts";
+import { Fold, type FoldOptions, List, type ListOptions } from "./views.ts";
+
+export type { FoldOptions, ListOptions, LiveStatus };
+
+/** The newest records of a log. */
+export interface LiveRecords<Json = unknown> extends LiveStatus {
+  /** In the order of the log. Use `seq` as the key of an element. */
+  readonly records: readonly LogRecord<Json>[];
+}
+
+/** The state that all records of a log result in. */
+export interface LiveState<State> extends LiveStatus {
+  readonly state: State;
+}
+
+/**
+ * Folds all records of a log into a state, and keeps it up to date. It fails with `trimmed` if records that
+ * the state needs are gone.
+ * @example
+ * const { state: count } = useLog(client, "orders", { initial: 0, reduce: (count) => count + 1 });
+ */
+export function useLog<Json, State>(
+  client: Timberline,
+  log: string | LogDefinition<unknown, Json> | null,
+  options: FoldOptions<Json, State>,
+): LiveState<State>;
+/**
+ * Gives the newest records of a log, and renders again when more come. It waits for a log that does not exist
+ * yet, and reconnects by itself. Throws a `TypeError` for a bad `limit`.
+ * @param client make it once, outside of the component. Another client begins from scratch
+ * @param log a definition or a name. With `null` nothing is read, and the status is `connecting`
+ * @example const { records, status } = useLog(client, "orders", { limit: 20 });
+ */
+export function useLog<Json = unknown>(
+  client: Timberline,
+  log: string | LogDefinition<unknown, Json> | null,
+  options?: ListOptions,
+): LiveRecords<Json>;
+export function useLog(
+  client: Timberline,
+  log: string | LogDefinition | null,
+  options: ListOptions | FoldOptions<unknown, unknown> = {},
+): LiveStatus {
+  const definition = log === null ? null : definitionOf(log);
+  const mode = "reduce" in options ? "fold" : options.limit;
+  // A component makes a new definition and new options in each render, so their identity must not count.
+  const { view, store } = useMemo(() => {
+    const view = "reduce" in options ? new Fold(options) : new List(options);
+    return { view, store: new LogStore<object>(definition && client.log(definition), view) };
+  }, [client, definition?.name, mode]);
+  useEffect(() => {
+    if (view instanceof Fold && "reduce" in options) view.options = options;
+  });
+  return useSyncExternalStore(store.subscribe, store.current, store.current);
+}

@@ -1,0 +1,103 @@
+import type { LogRecord, Snapshot } from "../codec.ts";
+import { isProblem } from "../errors.ts";
+import type { TailOptions } from "../live-reader.ts";
+import type { Log } from "../log.ts";
+
+/** How many records a list has. */
+export interface ListOptions {
+  /** The most records that are kept: the newest ones. @default 100 */
+  readonly limit?: number | undefined;
+}
+
+/** How records become a state. */
+export interface FoldOptions<Json, State> {
+  /** The state of an empty log. It is read again only when the log or the client changes. */
+  readonly initial: State;
+  /** Returns the next state, and must not change the old one. A new function gets only later records. */
+  readonly reduce: (state: State, record: LogRecord<Json>) => State;
+  /**
+   * Makes a state of the log's snapshot, so that the records before it are not needed.
+   * @default the snapshot is not used
+   */
+  readonly fromSnapshot?: (snapshot: Snapshot) => State;
+}
+
+/** What a component keeps of a log. */
+export interface View<Value> {
+  /** What it has now. Later records don't change the returned object. */
+  value(): Value;
+  /** Follows the log until it is closed, and throws as `tail` does. It may be called again after that. */
+  follow(log: Log, options: TailOptions, onChange: () => void): Promise<void>;
+}
+
+/** The newest records of a log, without a gap. */
+export class List implements View<{ readonly records: readonly LogRecord[] }> {
+  readonly #limit: number;
+  #records: LogRecord[] = [];
+
+  constructor({ limit = 100 }: ListOptions) {
+    if (!Number.isSafeInteger(limit) || limit < 1) throw new TypeError("limit must be a positive integer.");
+    this.#limit = limit;
+  }
+
+  value(): { readonly records: readonly LogRecord[] } {
+    return { records: [...this.#records] };
+  }
+
+  async follow(log: Log, options: TailOptions, onChange: () => void): Promise<void> {
+    for (;;) {
+      options.onStatus?.("connecting");
+      if (this.#records.splice(0).length > 0) onChange();
+      try {
+        for await (const record of log.tail({ ...options, from: { last: this.#limit } })) {
+          if (this.#records.push(record) > this.#limit) this.#records.shift();
+          onChange();
+        }
+        return;
+      } catch (error) {
+        // A trim has passed the reader. The newest records are still there.
+        if (!isProblem(error, "trimmed")) throw error;
+      }
+    }
+  }
+}
+
+/** A state that every record of a log has gone into, exactly once. */
+export class Fold<State> implements View<{ readonly state: State }> {
+  options: FoldOptions<unknown, State>;
+  readonly #initial: State;
+  #state: State;
+
+  constructor(options: FoldOptions<unknown, State>) {
+    this.options = options;
+    this.#initial = options.initial;
+    this.#state = options.initial;
+  }
+
+  value(): { readonly state: State } {
+    return { state: this.#state };
+  }
+
+  async follow(log: Log, options: TailOptions, onChange: () => void): Promise<void> {
+    this.#state = this.#initial;
+    let next = 0;
+    const add = (record: LogRecord): void => {
+      this.#state = this.options.reduce(this.#state, record);
+      next = record.seq + 1;
+      onChange();
+    };
+    let needsRecords = false;
+    // "earliest" would skip trimmed records. "snapshot" throws instead, also in a log without a snapshot.
+    for await (const item of log.tail({ ...options, from: "snapshot" })) {
+      if (!item.isSnapshot) add(item);
+      else if (this.options.fromSnapshot !== undefined) {
+        this.#state = this.options.fromSnapshot(item);
+        onChange();
+      } else {
+        needsRecords = true;
+        break;
+      }
+    }
+    if (needsRecords) for await (const record of log.tail({ ...options, from: next })) add(record);
+  }
+}
