@@ -214,7 +214,9 @@ export class Connection {
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {
       result =
-        answer === null ? unanswered(this.#requireRoot(), error, this.#isKnown) : unread(answer, error, this.#isKnown);
+        answer === null
+          ? unanswered(this.#requireRoot(), error, this.#isKnown)
+          : unread(answer, error, this.#isKnown);
     }
     this.#isKnown ||= "value" in result || !isProblem(result.error, "unreachable", "unexpected-answer");
     this.options.onAttempt?.({

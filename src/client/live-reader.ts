@@ -18,7 +18,8 @@ import {
 import { Heartbeat, Socket, webSocketOf } from "./socket.ts";
 
 /** Where a live reader begins, and by which connection. */
-export interface TailOptions<From = Position> extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
+export interface TailOptions<From = Position>
+  extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
@@ -130,7 +131,10 @@ export class LiveReader {
   /** Follows the log over one connection. */
   async *#follow(transport: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
     const beganAt = performance.now();
-    const query = { from: this.#next, ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing) };
+    const query = {
+      from: this.#next,
+      ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing),
+    };
     let isOpen = false;
     const live =
       transport === "websocket"

@@ -100,7 +100,11 @@ export function consistencyQuery(connection: Connection, consistency: ReadOption
 }
 
 /** As `consistencyQuery`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
-export const recordsQuery = (connection: Connection, consistency: ReadOptions["consistency"], allowMissing = false): Query => ({
+export const recordsQuery = (
+  connection: Connection,
+  consistency: ReadOptions["consistency"],
+  allowMissing = false,
+): Query => ({
   consistency,
   allow_missing: allowMissing || undefined,
   ...consistencyQuery(connection, consistency),

@@ -69,7 +69,10 @@ export class Timberline {
    */
   log<In = unknown, Out = In>(log: string | LogDefinition<In, Out>): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
-  log<In, Out>(log: string | LogDefinition<In, Out>, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
+  log<In, Out>(
+    log: string | LogDefinition<In, Out>,
+    options: { readonly schema?: StandardSchemaV1<In, Out> } = {},
+  ): Log<In, Out> {
     const { name, schema = options.schema } = definitionOf(log);
     return new Log(name, this.#connection, schema, this.#poolOf(name));
   }

@@ -5,7 +5,7 @@ import { createCommand, sourceOf } from "../core/log/state.ts";
 import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
-import type { ResultOf } from "../protocol/transport/answers.ts";
+import { isMissing, type ResultOf } from "../protocol/transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
 import type { MembershipCache } from "./membership-cache.ts";
@@ -86,7 +86,7 @@ export class Shards {
     const send = (at: Call, shard: Shard) => this.#router.query(at, shard, build);
     const { answer, location } = await this.#toShard<QueryAnswer>(call, cluster, name, send);
     const { kind }: QueryResult = answer.result;
-    if (kind === "log-not-found" && this.#mayLackAlias(cluster, build()))
+    if ((kind === "log-not-found" || isMissing(answer.result)) && this.#mayLackAlias(cluster, build()))
       return this.query(call, cluster, name, () => ({ ...build(), consistency: "linearizable" }));
     call.workingSet?.add(recordBytesIn(answer.result));
     return Object.assign(answer, location) as Found<Q>;

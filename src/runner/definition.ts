@@ -61,7 +61,10 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
    * one call of the function. A log from `defineLog` takes only values that fit its schema.
    * @example emit("invoices", { json: { total: 12 } });
    */
-  readonly emit: <In = unknown>(log: string | LogDefinition<In, unknown>, record: RecordInput<NoInfer<In>>) => void;
+  readonly emit: <In = unknown>(
+    log: string | LogDefinition<In, unknown>,
+    record: RecordInput<NoInfer<In>>,
+  ) => void;
   /** The name of the log that the records come from. */
   readonly log: string;
   /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */

@@ -1,14 +1,14 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import type { LogDefinition } from "../client/log-definition.ts";
-import { describeIssues } from "./records.ts";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
+import type { LogDefinition } from "../client/log-definition.ts";
 import type { Output } from "../core/handlers/state.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../core/log/limits.ts";
 import { encodeRecords, type LogRecord, recordBytes } from "../core/log/records.ts";
 import { blanksEnd, isHeaders, JSON_DEPTH_MAX, none, valueEnd } from "../protocol/http/json-scanner.ts";
 import { isLogName } from "../protocol/http/log-name.ts";
 import { NonRetryableError } from "./errors.ts";
+import { describeIssues } from "./records.ts";
 
 /** The most logs that one call of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;

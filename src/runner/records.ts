@@ -60,7 +60,10 @@ export async function validate(record: HandlerRecord, schema: StandardSchemaV1):
 
 /** Why a value does not fit its schema, in one line that names the fields. */
 export function describeIssues(issues: readonly StandardSchemaV1.Issue[]): string {
-  return issues.map(describeIssue).join("; ").replace(/\p{Cc}/gu, "\uFFFD");
+  return issues
+    .map(describeIssue)
+    .join("; ")
+    .replace(/\p{Cc}/gu, "\uFFFD");
 }
 
 function describeIssue({ path = [], message }: StandardSchemaV1.Issue): string {

@@ -124,7 +124,9 @@ export class FakeServer {
   }
 
   #page(start: string | null): Response {
-    const from = start === "tail" ? this.tail : Number(start === "earliest" ? 0 : start);
+    const asked =
+      start === "tail" ? this.tail : Number(start === "earliest" || start === "snapshot" ? 0 : start);
+    const from = asked < 0 ? Math.max(0, this.tail + asked) : asked;
     if (from > this.tail) return problem("beyond-tail", 416, { tail: this.tail });
     const next = Math.min(this.tail, from + this.limit);
     const complete = next === this.tail;

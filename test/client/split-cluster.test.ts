@@ -10,7 +10,7 @@ const cluster = useCluster();
 const names = Array.from({ length: 60 }, (_, at) => `log-${at}`);
 const [stays = "", lowName = ""] = names.filter((name) => slotOf(name) < 0x8000);
 // These slots move twice: to the shard `8`, and on to the shard `c`.
-const [moves = "", highName = "", quiet = ""] = names.filter((name) => slotOf(name) >= 0xc000);
+const [moves = "", highName = "", quiet = "", late = ""] = names.filter((name) => slotOf(name) >= 0xc000);
 
 const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
 const values = (records: AsyncIterable<{ readonly json?: unknown }>) =>
@@ -47,6 +47,9 @@ test("producers, live readers and consumers go on by themselves while their clus
   const single = new Socket(cluster.url, `/v1/logs/${quiet}/records`);
   await single.until("following");
   await client.log(quiet).saveSnapshot(1, { data: "the state" });
+  const early = (["websocket", "events", "poll"] as const).map((via) =>
+    values(client.log(late).tail({ via, allowMissing: true })),
+  );
 
   for (const name of [stays, moves]) await client.log(name).create();
   await client.log(stays).fork(highName);
@@ -85,6 +88,8 @@ test("producers, live readers and consumers go on by themselves while their clus
 
   await fetch(stream, { method: "POST", headers: { ...plain, "Stream-Closed": "true" }, body: "after" });
   expect((await events).match(/^data:[a-z]+$/gm)).toEqual(["data:before", "data:after"]);
+  await client.log(late).append({ json: 0 }, { close: true });
+  expect(await Promise.all(early)).toEqual([[0], [0], [0]]);
   expect(await polled).toHaveLength(1);
   const resumed = await Array.fromAsync(client.log(quiet).read({ from: "snapshot" }));
   expect(resumed).toMatchObject([{ before: 1, data: "the state" }, { seq: 1 }]);

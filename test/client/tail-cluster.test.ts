@@ -136,6 +136,24 @@ it("a live reader of an empty log has caught up at once", async () => {
   await expect(Array.fromAsync(reader)).rejects.toBe("caught up");
 });
 
+it.each([
+  { via: "websocket" },
+  { via: "events" },
+  { via: "poll" },
+  { via: "events", consistency: "cached" },
+  { via: "poll", consistency: "cached" },
+] as const)("a live reader with %j waits for a log that does not exist yet", async (options) => {
+  const log = new Timberline({ url: cluster.url }).log(`missing-${Object.values(options).join("-")}`);
+  const statuses: string[] = [];
+  const onStatus = (status: string) => statuses.push(status);
+  const seen = Array.fromAsync(log.tail({ ...options, allowMissing: true, onStatus }), ({ json }) => json);
+  await expect.poll(() => statuses).toEqual(["live"]);
+  await expect(log.page()).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
+  await log.append([{ json: 0 }, { json: 1 }]);
+  await log.append({ json: 2 }, { close: true });
+  expect([await seen, statuses]).toEqual([[0, 1, 2], ["live"]]);
+});
+
 describe("a live reader whose tokens expire", () => {
   const secured = useCluster(securedFor());
 

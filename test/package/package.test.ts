@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
@@ -77,6 +77,19 @@ test("a page that imports the transport of timberline/ai gets neither the client
   const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
   expect(files.filter((path) => !path.includes("timberline/dist/"))).toEqual([]);
   expect(gzipSync(outputFiles[0]?.contents ?? "").length).toBeLessThan(transportBytesMax);
+});
+
+test("timberline/react imports the application's React, which the package does not install", async () => {
+  expect(existsSync(join(project.directory, "node_modules/react"))).toBe(false);
+  const { metafile } = await build({
+    stdin: { contents: 'export { useLog } from "timberline/react";', resolveDir: project.directory },
+    external: ["react"],
+    bundle: true,
+    write: false,
+    metafile: true,
+  });
+  const files = Object.keys(metafile.inputs);
+  expect(files.filter((path) => !path.includes("timberline/dist/client/"))).toEqual(["<stdin>"]);
 });
 
 test("a cluster for tests runs without a bundler", async () => {

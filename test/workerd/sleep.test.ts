@@ -1,4 +1,4 @@
-import { runDurableObjectAlarm } from "cloudflare:test";
+import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
 import { everything } from "../../src/protocol/auth/grant.ts";
@@ -80,4 +80,18 @@ it("a session in a cluster that sleeps ends with its token, though its client st
   await runDurableObjectAlarm(cluster.stub(1));
   expect(await client.untilClosed()).toEqual({ code: 1008, reason: "the token has expired" });
   await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
+});
+
+it("a reader that waits for its log lets the cluster sleep, and its socket hibernate", async () => {
+  const cluster = await new TestCluster(3, env.DROWSY).bootstrap();
+  await cluster.leader();
+  const client = await Client.open(cluster, 2);
+  client.say({ kind: "follow", reader: 0, log: "a", allow_missing: true });
+  await client.until("following");
+  await untilAsleep(cluster);
+  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
+  await evictDurableObject(cluster.stub(2));
+  await cluster.create("a");
+  await cluster.ask(await cluster.leader(), appendOf("a", "first", producer));
+  expect(await client.until("records")).toMatchObject({ records: [{ seq: 0 }] });
 });

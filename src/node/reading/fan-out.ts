@@ -2,11 +2,12 @@ import { type LogId, toSeq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
-import { isEnd } from "../../protocol/transport/answers.ts";
+import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
 import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
+import { type WatchKey, watchKeyOf } from "./changes.ts";
 import type { LiveReader, Replica } from "./replica.ts";
 
 /** How readers are served. */
@@ -53,7 +54,9 @@ export class FanOut {
   readonly #replica: () => Replica | null;
   readonly #host: Pick<Host, "now" | "after">;
   readonly #options: FanOutOptions;
-  readonly #byLog = new Map<LogId, Set<LiveReader>>();
+  readonly #byLog = new Map<WatchKey, Set<LiveReader>>();
+  /** Readers whose log does not exist yet. */
+  readonly #early = new Set<LiveReader>();
   /** Readers that may have something to get, in the order in which they are served. */
   readonly #due = new Set<LiveReader>();
   /** Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
@@ -84,7 +87,8 @@ export class FanOut {
 
   /** Adds a reader, or moves it to the end of the queue. It is served from the next `settled` on. */
   join(reader: LiveReader): void {
-    const { log } = reader.position;
+    const log = watchKeyOf(reader.position);
+    if (reader.position.log === MISSING_LOG) this.#early.add(reader);
     const others = this.#byLog.get(log) ?? new Set();
     this.#byLog.set(log, others.add(reader));
     this.#throttled.get(reader.tenant)?.delete(reader);
@@ -93,12 +97,13 @@ export class FanOut {
   }
 
   leave(reader: LiveReader): void {
-    const { log } = reader.position;
+    const log = watchKeyOf(reader.position);
     const others = this.#byLog.get(log);
     others?.delete(reader);
     if (others?.size === 0) this.#byLog.delete(log);
     this.#due.delete(reader);
     this.#throttled.get(reader.tenant)?.delete(reader);
+    this.#early.delete(reader);
     this.#ahead.delete(reader);
     this.#fetching.delete(reader);
   }
@@ -117,13 +122,13 @@ export class FanOut {
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
     if (this.#byLog.size > 0 && index !== this.#notifiedIndex)
-      this.#wake(replica.changed(this.#notifiedIndex, index));
+      this.#wake(replica.changed(this.#notifiedIndex, index, this.#early.size > 0));
     this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
     this.#goOn();
   }
 
   /** Makes readers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
-  #wake(changed: readonly LogId[] | null): void {
+  #wake(changed: readonly WatchKey[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
       // A reader that waits for its tenant's turn gets the new records in that turn. Moving it again would be work that no tenant
       // pays for.
@@ -173,11 +178,26 @@ export class FanOut {
     if (this.#mayRead(reader, replica, index)) {
       const page = this.#page(reader, replica, index);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
+      else if (!this.#early.has(reader) || page?.kind !== "page") this.#give(reader, page, sent);
+      else if (!isMissing(page)) this.#attach(reader, page, index);
+      else if (replica.hasLostName(reader.position, index)) this.#end(reader, { kind: "moved" });
       else this.#give(reader, page, sent);
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
     replica.limiter.charge(reader.tenant, ms);
+  }
+
+  /** Lets a reader follow the log that it has waited for. */
+  #attach(reader: LiveReader, { log, state }: Page, index: Index): void {
+    // Readers renew a time to live, and learn of it when they begin. So this one must begin again.
+    if (state.ttlS !== null) {
+      this.#end(reader, { kind: "dropped" });
+      return;
+    }
+    this.leave(reader);
+    reader.move({ ...reader.position, log, minIndex: index });
+    this.join(reader);
   }
 
   /**
@@ -237,12 +257,13 @@ export class FanOut {
     index: Index,
   ): QueryResult | BlocksMissing | null {
     const { name, log, next: seq, awaitsSnapshot } = position;
-    const key = `${log}:${awaitsSnapshot ? "snapshot" : seq}`;
+    const key = `${log} ${name} ${awaitsSnapshot ? "snapshot" : seq}`;
     const before = this.#pages.get(key);
     if (before !== undefined) return before;
     const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
     const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
-    const page = replica.page({ name, from, until: null, recordsMax, bytesMax }, index);
+    const query = { name, from, until: null, recordsMax, bytesMax };
+    const page = replica.page(log === MISSING_LOG ? { ...query, allowMissing: true } : query, index);
     if (page instanceof BlocksMissing) return page;
     if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
     this.#pages.set(key, page);
@@ -289,7 +310,7 @@ export class FanOut {
   }
 
   #isHere(reader: LiveReader): boolean {
-    return this.#byLog.get(reader.position.log)?.has(reader) === true;
+    return this.#byLog.get(watchKeyOf(reader.position))?.has(reader) === true;
   }
 
   #end(reader: LiveReader, why: ReaderEnd): void {

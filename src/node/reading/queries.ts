@@ -1,11 +1,12 @@
 import { decodeLogEntry } from "../../core/log/entry-codec.ts";
 import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
-import { isIncomplete } from "../../core/log/state.ts";
+import { isIncomplete, plainState } from "../../core/log/state.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
 import { firstNeeded, firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
+import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type {
   Archived,
   ArchivedQuery,
@@ -78,7 +79,8 @@ export function evaluate(
   const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
-  if (newest === null) return { kind: "log-not-found" };
+  if (newest === null)
+    return query.kind === "page" && query.allowMissing ? missingPage(query) : { kind: "log-not-found" };
   const incarnation = asSeen(newest);
   if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)
     return { kind: "log-not-found" };
@@ -186,6 +188,24 @@ function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, sl
 function forkNames(source: string, view: LogView, storage: Storage, upTo: Index): readonly string[] {
   const incarnation = view.incarnation(source);
   return incarnation === null ? [] : storage.forkNames(incarnation.id, FORKS_MAX, upTo);
+}
+
+/** The first log of a name begins at 0. So every position is 0 until then, and no reader skips a record. */
+function missingPage({ from }: PageQuery): Page {
+  const start = toSeq(0);
+  return {
+    kind: "page",
+    log: MISSING_LOG,
+    from: start,
+    next: start,
+    tail: start,
+    earliest: start,
+    complete: true,
+    batches: [],
+    state: plainState(start, 0),
+    timestamp: 0,
+    ...(from.at === "snapshot" && { snapshot: null }),
+  };
 }
 
 function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Page {

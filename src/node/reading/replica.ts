@@ -1,14 +1,16 @@
-import { holds, type Slots } from "../../core/log/slot.ts";
+import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
+import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import { type BlocksMissing, Reading } from "../archive/reading.ts";
 import type { NodeDeps } from "../host.ts";
 import { isFault } from "../storage/contract.ts";
+import { changedIn, type WatchKey } from "./changes.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
@@ -52,16 +54,25 @@ export class Replica {
     return this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
   }
 
-  /** The logs that entries in (after, upTo] changed; null: any log may have changed, because a snapshot or a split came in. */
-  changed(after: Index, upTo: Index): readonly LogId[] | null {
-    const isAny = after < this.#deps.raft.state.snapshot.index || this.#deps.splits.changeIn(after, upTo);
-    return isAny ? null : this.#deps.storage.touched(after, upTo);
+  /** As `changedIn`. */
+  changed(after: Index, upTo: Index, withNames: boolean): readonly WatchKey[] | null {
+    return changedIn(this.#deps, after, upTo, withNames);
+  }
+
+  /**
+   * Whether a split may have taken the name for whose log a reader waits. No row tells that. A reader that an
+   * alias has led here never had its name's slot here, so any split since its start counts.
+   */
+  hasLostName({ name, minIndex }: ReaderPosition, upTo: Index): boolean {
+    const { splits } = this.#deps;
+    return splits.changeIn(minIndex, upTo) && !hasSlot(splits.slotsAt(upTo), slotOf(name));
   }
 
   /** Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
   hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
     const newest = view.incarnation(name);
+    if (log === MISSING_LOG) return newest !== null;
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
     return isOver || !holds(this.#deps.splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
   }

@@ -1,6 +1,6 @@
 import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
-import { isEnd } from "../../protocol/transport/answers.ts";
+import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
 import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type {
   Answer,
@@ -10,6 +10,7 @@ import type {
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
+import { watchKeyOf } from "../reading/changes.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitTurn, confirm, failure, forward, type MemberRequest, type ServeContext } from "./context.ts";
 import type { PendingRequest } from "./waiting.ts";
@@ -128,7 +129,9 @@ function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: Page): 
 }
 
 /** Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is trimmed. */
-function mayWait({ from, waitMs }: PageQuery, page: Page): boolean {
+function mayWait({ from, waitMs, allowMissing }: PageQuery, page: Page): boolean {
+  // The new log may have a time to live that is shorter than this wait.
+  if (allowMissing && !isMissing(page)) return false;
   const isMissed = from.at === "seq" && from.seq < page.from;
   return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;
 }
@@ -147,10 +150,9 @@ function awaitTail(
 ): void {
   const from = { at: "seq", seq: page.from } as const;
   const again = { ...request, query: { ...query, from, waitMs: Number.POSITIVE_INFINITY } };
+  const log = watchKeyOf({ log: page.log, name: query.name });
   pending.ifLate = () => empty;
-  pending.atEnd(
-    deps.waiting.tails.add({ log: page.log, run: () => answerQuery(deps, again, toIndex(0), pending) }),
-  );
+  pending.atEnd(deps.waiting.tails.add({ log, run: () => answerQuery(deps, again, toIndex(0), pending) }));
   if (Number.isFinite(query.waitMs))
     pending.atEnd(deps.host.after(query.waitMs, () => pending.answer(pending.ifLate())));
 }

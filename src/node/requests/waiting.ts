@@ -1,11 +1,12 @@
 import type { Quota } from "../../core/log/metadata.ts";
-import type { AppendCommand, LogId } from "../../core/log/types.ts";
+import type { AppendCommand } from "../../core/log/types.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { ConfirmedRead } from "../../core/raft/ready.ts";
 import { type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
+import { changedIn, type WatchKey } from "../reading/changes.ts";
 import type { Load } from "./load.ts";
 
 /** A follower waits for the answer to a request that it has forwarded. */
@@ -26,7 +27,7 @@ export class Waiting {
   /** Reads that wait for the index that they must see. */
   readonly commits = new Waits<{ readonly index: Index }>();
   /** Long polls that wait for a log to change. */
-  readonly tails = new Waits<{ readonly log: LogId }>();
+  readonly tails = new Waits<{ readonly log: WatchKey }>();
   readonly #reads = new Map<number, ReadWait>();
   readonly #followers = new Set<FollowerWait>();
   /** The commit index up to which waits for changed logs were notified. */
@@ -96,8 +97,8 @@ export class Waiting {
     if (commitIndex === notified || commitIndex < snapshot.readableIndex) return;
     this.#notifiedIndex = advanced(notified, commitIndex, "the index that requests know");
     if (this.tails.size === 0) return;
-    const isAny = notified < snapshot.index || this.#deps.splits.changeIn(notified, commitIndex);
-    const logs = isAny ? null : this.#deps.storage.touched(notified, commitIndex);
+    const withNames = this.tails.count(({ log }) => typeof log === "string") > 0;
+    const logs = changedIn(this.#deps, notified, commitIndex, withNames);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }

@@ -2,7 +2,7 @@ import type { Outcome } from "../../core/log/outcome.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
 import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
-import type { AnswerOf } from "../../protocol/transport/answers.ts";
+import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { found } from "../../routing/context.ts";
@@ -58,6 +58,7 @@ function findsNoIncarnation(answer: Answer): boolean {
 
 /** Whether an answer says that there is no such log, or that it is deleted. */
 function findsNoLog(answer: Outcome | Answer): boolean {
+  if (answer.kind === "result" && isMissing(answer.result)) return true;
   const reason =
     answer.kind === "result" ? answer.result.kind : answer.kind === "refused" && answer.refusal.reason;
   return reason === "log-not-found" || reason === "log-gone";
@@ -101,7 +102,8 @@ export async function openReader(
   cluster: string,
 ): Promise<ReaderPosition> {
   const { log: name, from, credit } = wanted;
-  const query = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
+  const first = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
+  const query = wanted.allow_missing ? ({ ...first, allowMissing: true } as const) : first;
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
   const answer = answered(await askWithRetries(node, asked), cluster);
   const page = found(answer, name);

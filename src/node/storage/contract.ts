@@ -90,6 +90,8 @@ export interface Storage extends LogReader {
    * the previous incarnation of its name, which may have expired without an entry.
    */
   touched(after: Index, upTo: Index): readonly LogId[];
+  /** The names that entries in (after, upTo] gave to a new log, or to an alias. */
+  claimed(after: Index, upTo: Index): readonly string[];
   /** Like `touched`, but only incarnations that have ended, or whose records were trimmed, deleted or archived. */
   freed(after: Index, upTo: Index): readonly LogId[];
   /** Logs that may expire or have a retention, in the order of their last change of state, after index `after`. */

@@ -1,3 +1,4 @@
+import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts";
@@ -197,6 +198,14 @@ export class SqliteReads {
 
   touched(after: Index, upTo: Index): readonly LogId[] {
     return this.#changed(after, upTo, isTouch);
+  }
+
+  claimed(after: Index, upTo: Index): readonly string[] {
+    const isAlias = "key IS NOT NULL AND log IN (SELECT log FROM entries WHERE name = ?3)";
+    const query = `
+      SELECT coalesce(key, name) FROM entries INDEXED BY entries_that_are_no_batches
+      WHERE kind <> 'append' AND idx > ?1 AND idx <= ?2 AND (${isBeginning} OR (${isAlias}))`;
+    return column<string>(this.sql, query, after, upTo, ALIASES_LOG);
   }
 
   freed(after: Index, upTo: Index): readonly LogId[] {

@@ -59,6 +59,7 @@ export class WriteBehind implements Storage {
   readonly presentKeys: Storage["presentKeys"] = (...args) => this.#current.presentKeys(...args);
   readonly changes: Storage["changes"] = (...args) => this.#current.changes(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
+  readonly claimed: Storage["claimed"] = (...args) => this.#current.claimed(...args);
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
   readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);
   readonly swept: Storage["swept"] = (...args) => this.#current.swept(...args);

@@ -61,6 +61,10 @@ const follow = z
         "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
       default: "tail",
     }),
+    allow_missing: z.boolean().optional().openapi({
+      description: "Follows a log that does not exist yet as an empty one.",
+      default: false,
+    }),
     credit: natural.max(sessionLimits.credit).default(READER_CREDIT).openapi({
       description: "Bytes that may be sent.",
       default: READER_CREDIT,

@@ -80,7 +80,7 @@ export const serverMessage = z
 
     message(
       "SessionDropped",
-      "The reader is over: its records waited too long, because it had no credit or its tenant had no room.",
+      "The reader is over: its records waited too long, because it had no credit or its tenant had no room. Or the log that it has waited for has a time to live.",
       { kind: z.literal("dropped"), reader: readerId, resume: next },
     ),
 

@@ -98,7 +98,7 @@ export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) a
 /** How far a live reader of a log has come. Plain data, because it outlives the object's memory. */
 export interface ReaderPosition {
   readonly name: string;
-  /** The incarnation of the log that is followed. */
+  /** The incarnation of the log that is followed; `MISSING_LOG` until it exists. */
   readonly log: LogId;
   /** The next record that is wanted. */
   readonly next: Seq;
@@ -123,7 +123,7 @@ export type ReaderEnd =
   | { readonly kind: "moved" }
   /** Records that were not sent yet are trimmed. The log begins at `earliest`. */
   | { readonly kind: "trimmed"; readonly earliest: Seq }
-  /** The reader had no credit for too long. */
+  /** The reader had no credit for too long, or the log that it has waited for has a time to live. */
   | { readonly kind: "dropped" }
   /** This node can't read the next records. Another node may. */
   | { readonly kind: "unreadable" };

@@ -1,6 +1,7 @@
 import { type OutcomeOf, outcomeKinds } from "../../core/log/outcome.ts";
 import { CodecError } from "../../core/log/packed.ts";
-import type { Command } from "../../core/log/types.ts";
+import type { Command, LogId } from "../../core/log/types.ts";
+import { toIndex } from "../../core/raft/types.ts";
 import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
 import type {
   Answer,
@@ -110,6 +111,13 @@ function isOutcome(command: Command | undefined, { outcome }: OutcomeAnswer): bo
 function isOneOf(kinds: readonly string[], kind: string): boolean {
   return kinds.includes(kind);
 }
+
+/** Stands for the incarnation of a log that does not exist yet. No entry has this index. */
+export const MISSING_LOG: LogId = toIndex(0);
+
+/** Whether a result is the empty page of a log that does not exist yet: see `PageQuery.allowMissing`. */
+export const isMissing = (result: QueryResult): boolean =>
+  result.kind === "page" && result.log === MISSING_LOG;
 
 export function isEmpty({ from, next }: Page): boolean {
   return next <= from;

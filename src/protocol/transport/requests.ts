@@ -187,6 +187,8 @@ export interface PageQuery {
   readonly waitMs: number;
   /** A log that is not public counts as not found, and takes no more work than that. */
   readonly onlyPublic?: true;
+  /** A name that never had a log gives an empty page of `MISSING_LOG`. A wait ends once the log exists. */
+  readonly allowMissing?: true;
 }
 
 /**

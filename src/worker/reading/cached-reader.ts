@@ -24,7 +24,9 @@ import {
 } from "./page-cache.ts";
 import { mayGrow, type Pages } from "./page-reader.ts";
 
-type Options = Pick<CacheKey, "limit" | "max_bytes" | "until"> & { readonly timeout_ms: number };
+type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> & {
+  readonly timeout_ms: number;
+};
 
 /** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
 const callsMax = 28;
@@ -77,7 +79,7 @@ export class CachedReader implements Pages {
   /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
   async page(from: PageStart, waitMs: number): Promise<FoundPage> {
     const { world } = this.#api;
-    const { limit, max_bytes, until = Infinity } = this.#options;
+    const { limit, max_bytes, allowMissing, until = Infinity } = this.#options;
     const latest = world.now() + waitMs;
     // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if clocks differ.
     const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
@@ -85,7 +87,7 @@ export class CachedReader implements Pages {
     // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
     const key = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
-    const { page, index } = await this.#read(key);
+    const { page, index } = await this.#read({ ...key, allowMissing });
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);

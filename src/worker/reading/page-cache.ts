@@ -34,6 +34,8 @@ export interface CacheKey {
   readonly until?: number | undefined;
   readonly limit: number;
   readonly max_bytes: number;
+  /** See `PageQuery`. */
+  readonly allowMissing?: true | undefined;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
   /** Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is immutable under that key. */

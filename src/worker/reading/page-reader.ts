@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
-import { type FoundPage, isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
+import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { type Consistency, found, type RequestContext, renew, waitWithin } from "../../routing/context.ts";
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
@@ -17,6 +17,7 @@ interface ReadOptions extends Consistency {
   readonly until?: number | undefined;
   /** See `PageQuery`. */
   readonly onlyPublic?: boolean;
+  readonly allowMissing?: true | undefined;
 }
 
 /** Reads pages of one log: from the nodes, or through the cache. */
@@ -48,6 +49,8 @@ export class PageReader {
   readonly #options: ReadOptions;
   /** The committed index of the last page. A later page is never older, even if it comes from another node. */
   #seenIndex: number;
+  /** Whether the log need not exist. That ends with its first page. */
+  #allowMissing: boolean;
   #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
@@ -71,6 +74,7 @@ export class PageReader {
     this.#log = log;
     this.#options = options;
     this.#seenIndex = options.min_index;
+    this.#allowMissing = options.allowMissing === true;
     this.#shard = ctx.shard;
   }
 
@@ -131,7 +135,8 @@ export class PageReader {
     const { from: seq, timestamp } = empty.page;
     const endsAt = Math.min(world.now() + waitMs, call.deadline - this.#options.timeout_ms);
     const inNode = (ms: number): Promise<FoundPage> => this.#ask(call, { at: "seq", seq }, ms, "local");
-    const isChanged = ({ page }: FoundPage): boolean => page.tail !== seq || isEnd(page);
+    const isChanged = ({ page }: FoundPage): boolean =>
+      page.tail !== seq || isEnd(page) || isMissing(page) !== isMissing(empty.page);
     if (this.#watch === null) {
       if (waitMs <= briefMs) return inNode(waitMs);
       const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
@@ -169,7 +174,8 @@ export class PageReader {
     const { timeout_ms, max_bytes: bytesMax, limit: recordsMax, until = null, onlyPublic } = this.#options;
     const { world, shards } = this.#ctx.api;
     const minIndex = toIndex(this.#seenIndex);
-    const range = { from, until, recordsMax, bytesMax };
+    const allowMissing = this.#allowMissing;
+    const range = { from, until, recordsMax, bytesMax, ...(allowMissing && { allowMissing }) };
     const asked = { kind: "page", name: this.#log, ...range, ...(onlyPublic && { onlyPublic }) } as const;
     const answer = await shards.query(this.atSameNode(call), this.#ctx.shard, this.#log, () => {
       const leftMs = Math.max(0, Math.min(waitMs, call.deadline - timeout_ms - world.now()));
@@ -181,6 +187,7 @@ export class PageReader {
     const [page, index] = [found(answer, this.#log), answer.index];
     // The node checks this too, but no private page may ever reach the shared cache of anonymous readers.
     if (onlyPublic && !page.state.public) throw refusalProblem({ reason: "log-not-found" }, this.#log);
+    this.#allowMissing = isMissing(page);
     this.#end =
       page.next === page.tail ? { page: { ...withoutRecords(page), from: page.next }, index } : null;
     return { page, index };

@@ -56,6 +56,11 @@ export const readQuery = z
         "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000; without a token it is 16,000. Not for a WebSocket.",
       default: 0,
     }),
+    allow_missing: z.enum(["true", "false"]).optional().openapi({
+      description:
+        "Reads a log that does not exist yet as an empty one, so that a live reader or a long poll waits for its first record. A deleted log is still not found. It has no effect for an anonymous reader.",
+      default: "false",
+    }),
     lastEventId: z.string().optional().openapi({
       description:
         "For events: the same as `Last-Event-ID`, which wins if both are sent. Some replacements of `EventSource` send it.",

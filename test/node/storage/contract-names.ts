@@ -1,4 +1,6 @@
 import { expect, it } from "vitest";
+import { ALIASES_LOG } from "../../../src/core/log/limits.ts";
+import { aliasCommand } from "../../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
@@ -80,6 +82,14 @@ export function namesContract(withStorage: WithStorage): void {
         ["e", "h"],
         ["f", "h"],
       ]);
+    }));
+
+  it("claimed names are those of new logs and of aliases", () =>
+    withStorage((storage) => {
+      create(begun(storage), [ALIASES_LOG, "a", "b"]);
+      const otherMetadata = { ...aliasCommand("c", 1), name: "a" };
+      run(storage, [appendTo("a"), otherMetadata, aliasCommand("d", 1), createCommand("e")]);
+      expect(storage.claimed(toIndex(2), toIndex(6))).toEqual(["b", "d"]);
     }));
 
   it("touched logs are those created, appended to or deleted", () =>

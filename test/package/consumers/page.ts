@@ -1,6 +1,9 @@
 // A web page: there are neither types of Workers nor of Node.
+
+import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { Answers } from "timberline/ai";
-import { isProblem, Timberline } from "timberline/client";
+import { defineLog, isProblem, Timberline } from "timberline/client";
+import { useLog } from "timberline/react";
 
 const log = new Timberline({ url: "https://log.example", token: "t" }).log("orders");
 
@@ -16,6 +19,14 @@ export async function buy(id: number): Promise<number | null> {
 
 // The types of the adapters need none of the libraries that they serve.
 export const answers = new Answers(new Timberline({ url: "https://log.example" }), { keep: "1h" });
+
+declare const Item: StandardSchemaV1<{ text: string }>;
+const feed = defineLog("users/:id/feed", Item);
+
+// The hook's types don't need those of React.
+export function useTexts(client: Timberline, id: string): string[] {
+  return useLog(client, feed.of({ id })).records.map(({ json }) => json.text);
+}
 
 // @ts-expect-error A page has no such type, unless the client brought it.
 export type None = DurableObjectNamespace;

@@ -240,9 +240,9 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "readers that wait hear nothing of what a snapshot brings",
     suits: ({ nodes, options }) => nodes > 1 && options.trailingEntries <= 3 && options.appendBytesMax === 1,
-    file: "src/node/requests/waiting.ts",
-    original: "const logs = isAny ? null :",
-    fault: "const logs = isAny ? [] :",
+    file: "src/node/reading/changes.ts",
+    original: "upTo)) return null;",
+    fault: "upTo)) return [];",
   },
   {
     name: "followers hear of a commit with the next heartbeat",

@@ -97,8 +97,8 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: waiting reads are not woken",
-    file: "src/node/requests/waiting.ts",
-    original: "this.#deps.splits.changeIn(notified, commitIndex)",
+    file: "src/node/reading/changes.ts",
+    original: "splits.changeIn(after, upTo)",
     fault: "false",
     seed: 130,
   },

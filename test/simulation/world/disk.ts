@@ -315,6 +315,10 @@ export class Disk extends BaseDisk implements Storage {
   readonly presentKeys: Storage["presentKeys"] = (range) => this.#inner.presentKeys(range);
   readonly changes: Storage["changes"] = (range) => this.#inner.changes(range);
 
+  claimed(after: Index, upTo: Index): readonly string[] {
+    return this.#inner.claimed(after, upTo);
+  }
+
   touched(after: Index, upTo: Index): readonly LogId[] {
     return this.#inner.touched(after, upTo);
   }

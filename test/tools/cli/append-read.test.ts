@@ -282,6 +282,14 @@ describe("append and read", () => {
     expect(await run.ended).toMatchObject({ code: 0, stderr: expect.stringContaining("closed") });
   });
 
+  test("tail --allow-missing waits for its log", async () => {
+    const run = program.start("tail", "late", "-f", "--allow-missing");
+    expect(await program.run("tail", "late", "--allow-missing")).toMatchObject({ code: 0, stdout: "" });
+    await program.pipe("first\n", "append", "late");
+    await program.run("logs", "close", "late", "--yes");
+    expect(await run.ended).toMatchObject({ code: 0, stdout: "first\n" });
+  });
+
   test("tail -f ends when its reader has seen enough, though no more records come", async () => {
     await program.pipe("1\n", "append", "quiet");
     const pipeline = `"$0" "${entry}" tail quiet -f --url ${cluster.url} | head -n 1`;

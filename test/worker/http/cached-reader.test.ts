@@ -504,7 +504,14 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
       "/v1/logs/a/records",
     );
     for (const log of ["logs/secret", "logs/gone", "logs/none"])
-      for (const query of ["", "from=0", "from=9", "from=snapshot", "from=2&wait=9000"])
+      for (const query of [
+        "",
+        "from=0",
+        "from=9",
+        "from=snapshot",
+        "from=2&wait=9000",
+        "allow_missing=true&wait=9000",
+      ])
         expect(shown(await get(`${log}/records?${query}`))).toEqual(shown(usual));
     for (const live of ["", "&live=sse", "&live=long-poll"])
       expect((await get(`stream/secret?offset=${formatOffset(9)}${live}`)).json).toEqual(usual.json);

@@ -67,6 +67,7 @@ export const tail = command({
     log,
     lines: option("-n, --lines <N>", "how many records", whole(), "10"),
     follow: option("-f, --follow", "wait for more"),
+    allowMissing: option("--allow-missing", "read a log that does not exist yet as an empty one"),
     start: option(
       "--from <POSITION>",
       "begin there instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
@@ -74,13 +75,15 @@ export const tail = command({
     ),
     format,
   },
-  async run({ log, lines, follow, start, format }) {
+  async run({ log, lines, follow, allowMissing, start, format }) {
     const { connection } = connect();
     const path = logPath(log, "records");
     const from = start ?? (lines === 0 ? "tail" : { last: lines });
     if (follow) endWithReader();
     const chosen = globalOptions.json ? "json" : format;
-    const pages = follow ? followLines(connection, path, from) : readLines(connection, path, { from });
+    const pages = follow
+      ? followLines(connection, path, from, allowMissing)
+      : readLines(connection, path, { from, allowMissing });
     for await (const { records, closed } of pages) {
       if (records.length > 0) await write(shown(records, chosen, process.stdout.isTTY));
       if (follow && closed) say("The log is closed: no more records will come.");
@@ -96,15 +99,16 @@ export async function* followLines(
   connection: Connection,
   path: string,
   from: Start,
+  allowMissing = false,
 ): AsyncGenerator<LinesPage> {
   // The first read is linearizable, so it sees all earlier appends. Later pages need not ask the leader.
-  let page = await linesPage(connection, path, { from });
+  let page = await linesPage(connection, path, { from, allowMissing });
   const patient = new Connection({ ...connection.options, retryForMs: Number.POSITIVE_INFINITY });
   patient.saw(connection.index);
   while (!page.closed) {
     yield page;
     const consistency = page.isCrowded ? "cached" : "local";
-    page = await linesPage(patient, path, { from: page.next, waitMs, consistency });
+    page = await linesPage(patient, path, { from: page.next, waitMs, consistency, allowMissing });
   }
   yield page;
 }

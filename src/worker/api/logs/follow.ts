@@ -11,7 +11,7 @@ import {
   READER_CREDIT,
   type SocketKind,
 } from "../../../protocol/sessions/protocol.ts";
-import { type FoundPage, isEmpty, isEnd } from "../../../protocol/transport/answers.ts";
+import { type FoundPage, isEmpty, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
 import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
@@ -74,12 +74,13 @@ type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pa
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
   return eventsResponse(followed, ({ page: first }, idleMs, firstId) => {
-    const { log } = first;
+    let { log } = first;
     let catchUpTo: number | undefined = first.tail;
     // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their reader.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
     /** Makes the events of a page. Returns where the next page begins; null: the events end. */
     const add = (page: Page | null): number | null => {
+      if (page !== null && log === MISSING_LOG) log = page.log;
       if (page?.log !== log) return null;
       const caughtUp = caughtUpAfter(formats.events, page, catchUpTo);
       if (caughtUp !== undefined) catchUpTo = undefined;

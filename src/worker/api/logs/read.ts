@@ -110,7 +110,9 @@ export const readRecords = route({
     // A larger page may not fit into the quota of one address.
     const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
     const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
-    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    // An anonymous reader must not learn which names are free, nor wait on them.
+    const allowMissing = (query.allow_missing === "true" && c.get("refusal") === undefined) || undefined;
+    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes, allowMissing };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
     if (consistency === "cached" && format !== "socket") {
       const reader = new CachedReader(c, api, log, range);

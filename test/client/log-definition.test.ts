@@ -1,0 +1,90 @@
+import fc from "fast-check";
+import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
+import { z } from "zod";
+import { defineLog, type Log, Timberline } from "../../src/client/index.ts";
+import { isLogName } from "../../src/protocol/http/log-name.ts";
+import { FakeServer } from "./fake-server.ts";
+
+const Order = z.object({ price: z.number() });
+type Order = z.infer<typeof Order>;
+const orders = defineLog("orders", Order);
+const feed = defineLog("users/:id/feed", z.int().max(1).transform(String));
+const unfit = { problem: { kind: "invalid-value" } };
+
+describe("a definition", () => {
+  it("types and checks what is appended, before anything is sent", async () => {
+    const server = new FakeServer();
+    const log = new Timberline(server.options).log(orders);
+    // @ts-expect-error The field is misspelled.
+    await expect(log.append({ json: { prize: 1 } })).rejects.toMatchObject(unfit);
+    // @ts-expect-error It takes only JSON.
+    await expect(log.append({ data: "1" })).rejects.toMatchObject(unfit);
+    // @ts-expect-error The field is misspelled.
+    await expect(async () => log.producer().append({ json: { prize: 1 } })).rejects.toMatchObject(unfit);
+    expect([server.requests, server.sockets]).toEqual([[], []]);
+  });
+
+  it("types and checks what is read", async () => {
+    const server = new FakeServer();
+    const log = new Timberline(server.options).log(feed.of({ id: 7 }));
+    expectTypeOf(log).toEqualTypeOf<Log<number, string>>();
+    server.tail = 2;
+    expect(await Array.fromAsync(log.read(), ({ json }) => json)).toEqual(["0", "1"]);
+    expect(server.requests[0]?.url.pathname).toBe("/v1/logs/users%2F7%2Ffeed/records");
+    server.tail = 3;
+    await expect(Array.fromAsync(log.tail({ from: 0 }))).rejects.toMatchObject(unfit);
+  });
+
+  it.each(["", "orders/*", "a//b", "a/:", "a/:id.json", ":id/:id"])("refuses the name %j", (name) => {
+    expect(() => defineLog(name, Order)).toThrow(TypeError);
+  });
+});
+
+it("a plain name takes any value, unless it is given a type", () => {
+  const client = new Timberline({ url: "https://log.test" });
+  expectTypeOf(client.log("orders")).toEqualTypeOf<Log>();
+  expectTypeOf(client.log<Order>("orders")).toEqualTypeOf<Log<Order>>();
+});
+
+describe("a family", () => {
+  it("is not a log until it has all its parameters", () => {
+    // @ts-expect-error It needs `of`.
+    expect(() => new Timberline({ url: "https://log.test" }).log(feed)).toThrow("Choose one with of()");
+    // @ts-expect-error The parameter is misspelled.
+    expect(() => feed.of({ user: "ada" })).toThrow(":id must begin");
+    expect(defineLog(":a/x:y/:b", Order).of({ a: "p:b", b: 0 }).name).toBe("p:b/x:y/0");
+  });
+
+  it("takes exactly the values that the server takes as one part of a name", () => {
+    const values = fc.string({ unit: fc.constantFrom(..."aZ0/.:*_~-%\\?# \né"), maxLength: 3 });
+    const property = fc.property(values, (id) => {
+      if (isLogName(id) && !id.includes("/")) expect(feed.of({ id }).name).toBe(`users/${id}/feed`);
+      else expect(() => feed.of({ id })).toThrow(TypeError);
+    });
+    fc.assert(property, { examples: [["a/b"], [".."], [""], ["a\n"], ["*"], ["a%2Fb"]] });
+    for (const id of [null, Number.NaN, 2 ** 53, ["a"]])
+      expect(() => feed.of({ id } as never)).toThrow(TypeError);
+  });
+});
+
+describe("a client whose address is a path", () => {
+  it.each([
+    ["/api/log/", "/api/log"],
+    ["./log", "/app/log"],
+    ["/", ""],
+  ])("takes %s as relative to its page", async (url, root) => {
+    vi.stubGlobal("location", new URL("https://ada:secret@site.test/app/page?a#b"));
+    const server = new FakeServer({ url });
+    const reader = new Timberline(server.options).log("a").tail().stream().getReader();
+    vi.unstubAllGlobals();
+    onTestFinished(() => reader.cancel());
+    void reader.read();
+    expect((await server.socket(0)).url.href).toBe(`wss://site.test${root}/v1/logs/a/records?from=0`);
+  });
+
+  it("can be made without a page, as in server rendering, and fails when it is used", async () => {
+    const log = new Timberline({ url: "/api/log" }).log("a");
+    await expect(log.append({ json: 1 })).rejects.toThrow("Outside of a page");
+    await expect(log.producer().append({ json: 1 })).rejects.toThrow("Outside of a page");
+  });
+});

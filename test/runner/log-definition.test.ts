@@ -1,0 +1,68 @@
+import { expect, expectTypeOf, it, onTestFinished } from "vitest";
+import * as z from "zod";
+import { defineLog, Timberline } from "../../src/client/index.ts";
+import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import type { Definition, HandlerContext } from "../../src/runner/definition.ts";
+import { definitions, handle, handleBatch } from "../../src/runner/handle.ts";
+import { valuesIn } from "../core/handlers/records.ts";
+import { eachRecord, invocationOf, runner } from "./invoking.ts";
+
+const Order = z.object({ price: z.number() });
+const orders = defineLog("shops/:shop/orders/:user", Order);
+const invoices = defineLog("invoices/:user", z.object({ total: z.number() }));
+
+/** The handler that the test has declared. It is removed after the test. */
+function declared(): Definition {
+  onTestFinished(() => {
+    definitions.clear();
+    declarations.length = 0;
+  });
+  return definitions.get("bill") as Definition;
+}
+
+it("a family gives a handler its logs, its schema and the parameters", async () => {
+  handle("bill", { logs: orders }, ({ json }, { emit, params }) => {
+    expectTypeOf(json).toEqualTypeOf<{ price: number }>();
+    expectTypeOf<keyof typeof params>().toEqualTypeOf<"shop" | "user">();
+    emit(invoices.of(params), { json: { total: json.price } });
+  });
+  const handler = declared();
+  expect(handler.pattern).toBe("shops/*/orders/*");
+  const invocation = invocationOf([{ prize: 1 }, { price: 2 }], { log: "shops/eu/orders/ada" });
+  const handled = await runner().run(handler, invocation);
+  expect(handled).toMatchObject({ skipped: [{ seq: 10 }], outputs: [{ log: "invoices/ada" }] });
+  expect(valuesIn(handled.outputs)).toEqual([{ total: 2 }]);
+});
+
+it("a client's typed log is a source too", () => {
+  const logs = new Timberline({ url: "https://log.test" }).log("orders", { schema: Order });
+  handleBatch("bill", { logs }, (batch) => {
+    expectTypeOf(batch.map(({ json }) => json)).toEqualTypeOf<{ price: number }[]>();
+  });
+  expect(declared()).toMatchObject({ pattern: "orders", schema: Order });
+});
+
+it("a handler can't have two schemas", () => {
+  expect(() => eachRecord(() => {}, { logs: orders, schema: z.int() })).toThrow("have a schema already");
+});
+
+const mine = invoices.of({ user: "ada" });
+const slow = z.int().refine(async () => true);
+
+it.each<[string, (emit: HandlerContext["emit"]) => void]>([
+  // @ts-expect-error The field is misspelled.
+  ["does not fit the schema of invoices/ada: total", (emit) => emit(mine, { json: { totl: 1 } })],
+  // @ts-expect-error It takes only JSON.
+  ["takes only json", (emit) => emit(mine, { data: "1" })],
+  // @ts-expect-error It needs `of`.
+  ["is a family", (emit) => emit(invoices, { json: { total: 1 } })],
+  ["expected date", (emit) => emit(defineLog("days", z.date()), { json: new Date() })],
+  ["is asynchronous", (emit) => emit(defineLog("slow", slow), { json: 1 })],
+  ["its own output", (emit) => emit(defineLog("in/b", z.int()), { json: 1 })],
+])("emit to a definition gives the record up at once: %s", async (error, body) => {
+  const handler = eachRecord((_, { emit }) => body(emit));
+  expect(await runner().run(handler, invocationOf([0]))).toMatchObject({
+    outputs: [],
+    skipped: [{ seq: 10, error: expect.stringContaining(error) }],
+  });
+});
