@@ -121,6 +121,19 @@ export const yes = option("-y, --yes", "do not ask");
 /** The option of a command about the nodes of one shard. */
 export const shardOption = option("--shard <ID>", "one of the cluster's shards, if it has several", shardId);
 
+/** The option of a command about the files of an existing project. */
+export const basePathOption = option(
+  "--path <PATH>",
+  "where your existing Worker mounts the API",
+  basePath,
+  "/api/log",
+);
+
+function basePath(text: string): string {
+  if (/^(\/[\w.~-]+)+\/?$/.test(text)) return text.replace(/\/$/, "");
+  throw new InvalidArgumentError("It is a path below the root, such as /api/log.");
+}
+
 export function shardId(text: string): string {
   if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
   throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline shards` shows it.");

@@ -8,16 +8,15 @@ import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
 const ROOT = resolve(fileURLToPath(new URL("../../..", import.meta.url)));
 const TEMPLATE = join(ROOT, "templates/project");
 
-/** Writes a project, ready to deploy, into a directory. Throws, and writes nothing, if one of its files exists. */
-export function makeProject(directory: string): void {
-  const { version, dependencies, devDependencies } = manifest();
-  const isPacked = !isFromRegistry();
+/** Writes a new project, and returns its files. Throws, and writes nothing, if one of them exists. */
+export function makeProject(directory: string, { isDryRun = false } = {}): readonly string[] {
+  const { dependencies, devDependencies } = manifest();
   const values = {
     ...dependencies,
     ...devDependencies,
     hono: honoRanges().newest,
     name: workerName(directory),
-    timberline: isPacked ? `file:timberline-${version}.tgz` : `^${version}`,
+    timberline: ownDependency(),
     compatibilityDate,
   };
   const files = readdirSync(TEMPLATE).map((name) => ({
@@ -25,12 +24,22 @@ export function makeProject(directory: string): void {
     path: join(directory, name.replace(/^_/, ".")),
     text: filled(readFileSync(join(TEMPLATE, name), "utf8"), values),
   }));
-  const existing = files.filter(({ path }) => existsSync(path)).map(({ path }) => path);
+  const paths = files.map(({ path }) => path);
+  const existing = paths.filter((path) => existsSync(path));
   if (existing.length > 0)
-    throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}`);
+    throw new Error(`Nothing was written, because these exist: ${existing.join(", ")}
+To add Timberline to an application, name the folder that has its wrangler.jsonc or wrangler.toml.`);
+  if (isDryRun) return paths;
   mkdirSync(directory, { recursive: true });
   for (const { path, text } of files) writeFileSync(path, text, { flag: "wx" });
-  if (isPacked) pack(directory);
+  packIfNeeded(directory);
+  return paths;
+}
+
+/** How a project's package.json refers to this package. */
+export function ownDependency(): string {
+  const { version } = manifest();
+  return isFromRegistry() ? `^${version}` : `file:timberline-${version}.tgz`;
 }
 
 /** The command with which a project runs a Worker of its own that contains the cluster; null: it has none. */
@@ -67,7 +76,8 @@ function workerName(directory: string): string {
  * folder would use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built,
  * because programs may be using the current build.
  */
-function pack(directory: string): void {
+export function packIfNeeded(directory: string): void {
+  if (isFromRegistry()) return;
   const env = { ...process.env, npm_config_pack_destination: resolve(directory) };
   execSync("npm pack --ignore-scripts --silent", { cwd: ROOT, env, stdio: ["ignore", "ignore", "inherit"] });
 }

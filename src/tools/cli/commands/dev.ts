@@ -1,11 +1,11 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
-import { argument, command, name, option, shardCount, whole } from "../command.ts";
+import { command, name, option, shardCount, whole } from "../command.ts";
 import { localData, projectFolder, targetOf } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
-import { answer, quoted, say } from "../output.ts";
-import { makeProject, ownDevCommand } from "../project.ts";
+import { say } from "../output.ts";
+import { ownDevCommand } from "../project.ts";
 
 type Vars = Readonly<Record<string, string>>;
 
@@ -94,30 +94,4 @@ function variable(text: string, others: Vars = {}): Vars {
   // The data directory keeps this number, so a wrong one must not get there.
   if (name === "TIMBERLINE_SHARDS") shardCount(value);
   return { ...others, [name]: value };
-}
-
-export const init = command({
-  about: "Make a project that runs a cluster here, and deploys it to your Cloudflare account.",
-  example: "my-log",
-  takes: { directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)") },
-  async run({ directory = "." }) {
-    makeProject(directory);
-    await answer({ directory }, nextSteps);
-  },
-});
-
-function nextSteps({ directory }: { readonly directory: string }): string {
-  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
-  return `Made a project in ${directory}. Start a cluster on this machine:
-
-${enter}  npm install
-  npm start
-
-Then, in another terminal, append a record and follow the log:
-
-${enter}  echo 'first light' | npx timberline append hello
-  npx timberline tail hello -f
-
-http://127.0.0.1:8787 in a browser shows the log and the nodes.
-README.md says how to add routes and handlers, and how to deploy.`;
 }

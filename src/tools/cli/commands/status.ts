@@ -24,8 +24,8 @@ import {
 import { progressIn } from "../../../client/wording/splits.ts";
 import { percent, span } from "../../../client/wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
-import { command, globalOptions, option, shardOption } from "../command.ts";
-import { type Client, connect } from "../connect.ts";
+import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
+import { type Client, connect, projectFolder } from "../connect.ts";
 import { exitCodes, Failure, sentenceOf } from "../failure.ts";
 import { answer, styled, table } from "../output.ts";
 import { handlerColumns, handlerRow } from "./handlers.ts";
@@ -124,15 +124,41 @@ function roleOf({ state, role, suffrage }: ClusterMember): string {
 const labels = { well: "ok", warning: "look", down: "wrong" };
 
 export const doctor = command({
-  about: "Check a deployment: address, version, clock, token, nodes and regions. Changes nothing.",
+  about: "Check a project's files, and its cluster: address, version, clock, token, nodes and regions.",
+  notes: "It changes nothing. With --url, --context or TIMBERLINE_URL, it checks only that cluster.",
   example: "--context prod",
-  async run() {
-    for await (const check of checksOf(connect(), manifest().version)) {
-      await answer(check, checkText);
-      if (check.level === "down") process.exitCode = exitCodes.failed;
-    }
+  takes: {
+    files: option("--files", "check only the files, in all environments; needs no server"),
+    path: basePathOption,
+  },
+  async run({ files = false, path }) {
+    const namesCluster = globalOptions.url || globalOptions.context || process.env.TIMBERLINE_URL;
+    if (files || !namesCluster) await report(fileChecks(path, files));
+    if (!files) await report(checksOf(connect(), manifest().version));
   },
 });
+
+async function report(checks: AsyncIterable<Check>): Promise<void> {
+  for await (const check of checks) {
+    await answer(check, checkText);
+    if (check.level === "down") process.exitCode = exitCodes.failed;
+  }
+}
+
+/** Checks the files by the rules of `init`. Unless `isAsked`, it skips a Worker that contains no cluster. */
+async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<Check> {
+  // Loaded on demand, so that other commands start without the parsers.
+  const { inspectProject } = await import("../setup/inspect.ts");
+  const project = inspectProject(".", basePath) ?? inspectProject(projectFolder(), basePath);
+  if (!isAsked && !project?.hasTimberline) return;
+  if (project === null) throw new Failure("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
+  const what = "files";
+  if (project.findings.length === 0) yield { what, ...well(`${project.file} has all that Timberline needs.`) };
+  for (const { file, lines, isWarning, diff } of project.findings) {
+    const text = `${file}: ${lines.join(" ")}${diff === null ? "" : " (`timberline init` fixes this.)"}`;
+    yield { what, ...(isWarning ? warning(text) : down(text)) };
+  }
+}
 
 const checkText = ({ what, level, text }: Check): string =>
   `${styled(colours[level], labels[level].padEnd(5))}  ${what.padEnd(7)}  ${text}`;

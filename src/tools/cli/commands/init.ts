@@ -1,0 +1,105 @@
+import { argument, basePathOption, command, option } from "../command.ts";
+import { Failure } from "../failure.ts";
+import { answer, quoted, styled } from "../output.ts";
+import { makeProject, packIfNeeded } from "../project.ts";
+import type { Finding } from "../setup/inspect.ts";
+
+export const init = command({
+  about: "Add Timberline to a Worker's project. Where there is none, make a new project.",
+  notes: "It shows each change. If it can't make one that is needed, it writes nothing and says what to do.",
+  example: "--dry-run",
+  takes: {
+    directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)"),
+    path: basePathOption,
+    isDryRun: option("--dry-run", "show the changes, and write nothing"),
+  },
+  async run({ directory = ".", path, isDryRun = false }) {
+    // Loaded on demand, so that other commands start without the parsers.
+    const { describeEntry, inspectProject } = await import("../setup/inspect.ts");
+    const project = inspectProject(directory, path);
+    if (project === null) {
+      const files = makeProject(directory, { isDryRun });
+      if (isDryRun) await answer({ files }, () => `Would make a project: ${files.join(", ")}`);
+      else await answer({ directory }, newProjectText);
+      return;
+    }
+
+    const { draft, findings } = project;
+    const obstacles = findings.filter(({ diff, isWarning }) => diff === null && !isWarning);
+    if (obstacles.length > 0) {
+      const headline = "Nothing was written. Change this by hand, and run `timberline init` again:";
+      throw new Failure([headline, ...obstacles.map(findingText)].join("\n\n"));
+    }
+    if (!isDryRun) {
+      if (addsDependency(findings)) packIfNeeded(directory);
+      draft.save();
+    }
+    await answer({ directory, path, isDryRun, findings, ...describeEntry(project) }, reportText);
+  },
+});
+
+interface Report {
+  readonly path: string;
+  readonly isDryRun: boolean;
+  readonly findings: readonly Finding[];
+  readonly entry: string;
+  readonly usesHono: boolean;
+  readonly isMounted: boolean;
+}
+
+const addsDependency = (findings: readonly Finding[]) => findings.some(({ file }) => file === "package.json");
+
+const findingText = ({ file, lines }: Finding): string => `${file}: ${lines.join("\n  ")}`;
+
+function reportText(report: Report): string {
+  const { findings, isDryRun } = report;
+  const changed = new Set(findings.filter(({ diff }) => diff !== null).map(({ file }) => file));
+  const paragraphs = [...changed].map((file) => changesText(file, findings));
+  if (changed.size === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
+  paragraphs.push(...findings.filter(({ diff }) => diff === null).map(findingText));
+  if (findings.some(({ diff }) => diff?.some((line) => line.includes("run_worker_first"))))
+    paragraphs.push("Only the paths in run_worker_first reach your Worker. Check that it has all your routes.");
+  if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
+
+  if (addsDependency(findings)) paragraphs.push("Install the new dependency: npm install");
+  if (!report.isMounted) paragraphs.push(mountText(report));
+  return paragraphs.join("\n\n");
+}
+
+function changesText(file: string, findings: readonly Finding[]): string {
+  const lines = findings.flatMap((one) => (one.file === file ? (one.diff ?? []) : []));
+  const coloured = lines.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
+  return [styled("bold", file), ...coloured].join("\n");
+}
+
+function mountText({ path, entry, usesHono }: Report): string {
+  const mount = usesHono
+    ? `app.route("${path}", timberline());`
+    : `const log = timberline({ basePath: "${path}" });
+
+  // At the start of fetch(request, env, ctx):
+  if (\`\${new URL(request.url).pathname}/\`.startsWith("${path}/")) return log.fetch(request, env, ctx);`;
+  return `Your code can now use \`client\` and \`handle\`. For the HTTP API and the dashboard, add to ${entry}:
+
+  import { timberline } from "timberline";
+  ${mount}
+
+Start your application as usual, open ${path}/ and sign in with TIMBERLINE_ADMIN_TOKEN.
+The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
+}
+
+function newProjectText({ directory }: { readonly directory: string }): string {
+  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
+  return `Made a project in ${directory}. Start a cluster on this machine:
+
+${enter}  npm install
+  npm start
+
+Then, in another terminal, append a record and follow the log:
+
+${enter}  echo 'first light' | npx timberline append hello
+  npx timberline tail hello -f
+
+http://127.0.0.1:8787 in a browser shows the log and the nodes.
+README.md says how to add routes and handlers, and how to deploy.`;
+}

@@ -1,0 +1,31 @@
+import type { Environment } from "./config.ts";
+import { type Fault, lacking } from "./draft.ts";
+
+/** From this date on a Worker has `exports`, which Timberline imports. */
+export const oldestDate = "2025-11-17";
+
+/** The flags that Timberline needs (decision 37). From the date `since` on, a flag is the default. */
+const flags = [
+  { flag: "enable_request_signal", opposite: "disable_request_signal", since: "2026-11-01" },
+  { flag: "no_web_socket_compression", opposite: "web_socket_compression", since: null },
+];
+
+export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<Fault> {
+  const { compatibility_date: date = "", compatibility_flags: present = [] } = settings;
+  // A new date can change how the application behaves, so that is left to its author.
+  if (date < oldestDate) yield { file, text: `Set compatibility_date to "${oldestDate}" or later.` };
+
+  const missing: string[] = [];
+  for (const { flag, opposite, since } of flags) {
+    if (present.includes(opposite)) yield { file, text: `Remove the compatibility flag ${opposite}.` };
+    else if (!present.includes(flag) && (since === null || date < since)) missing.push(flag);
+  }
+  const list = [...path, "compatibility_flags"];
+  if (own.compatibility_flags !== undefined) {
+    for (const value of missing)
+      yield lacking(file, "A compatibility flag is missing.", { path: list, value, isItem: true });
+  } else if (missing.length > 0) {
+    // An environment's list replaces the inherited one.
+    yield lacking(file, "A compatibility flag is missing.", { path: list, value: [...present, ...missing] });
+  }
+}

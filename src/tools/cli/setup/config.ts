@@ -1,0 +1,77 @@
+import * as z from "zod";
+import { parseDocument } from "./documents.ts";
+import type { Draft } from "./draft.ts";
+
+const names = z.array(z.string());
+
+const migration = z
+  .object({
+    tag: z.string(),
+    new_classes: names,
+    new_sqlite_classes: names,
+    deleted_classes: names,
+    renamed_classes: z.array(z.object({ from: z.string(), to: z.string() })),
+    transferred_classes: z.array(z.object({ to: z.string() })),
+  })
+  .partial();
+
+const binding = z.object({ name: z.string(), class_name: z.string(), script_name: z.string().optional() });
+const declaration = z.object({ type: z.string(), storage: z.string(), state: z.string() }).partial();
+const assets = z.object({ not_found_handling: z.string(), run_worker_first: names.or(z.boolean()) });
+
+/** The settings that an environment takes from the top level, unless it has its own. */
+const inherited = z.object({
+  main: z.string(),
+  compatibility_date: z.string(),
+  compatibility_flags: names,
+  migrations: z.array(migration),
+  exports: z.record(z.string(), declaration),
+  assets: assets.partial(),
+});
+
+const section = inherited
+  .extend({
+    durable_objects: z.object({ bindings: z.array(binding).optional() }),
+    vars: z.record(z.string(), z.unknown()),
+    secrets: z.object({ required: names.optional() }),
+  })
+  .partial();
+
+const config = section.extend({ env: z.record(z.string(), section).optional() });
+
+/** The part of Wrangler's configuration that matters to Timberline. */
+export type Settings = z.infer<typeof section>;
+
+/** The top level of a configuration, or one of its named environments. */
+export interface Environment {
+  readonly file: string;
+  /** Null for the top level. */
+  readonly name: string | null;
+  /** Where its section is in the file. */
+  readonly path: readonly string[];
+  /** What its section says. */
+  readonly own: Settings;
+  /** What applies to it, with the inherited settings. */
+  readonly settings: Settings;
+}
+
+/** The project's configuration file, in Wrangler's order of preference. */
+export function configFileOf(draft: Draft): string | undefined {
+  return ["wrangler.json", "wrangler.jsonc", "wrangler.toml"].find((file) => draft.has(file));
+}
+
+/** The environments of a configuration, the top level first. Throws if the file is not understood. */
+export function environmentsOf(draft: Draft, file: string): readonly Environment[] {
+  const parsed = config.safeParse(parseDocument(file, draft.read(file)));
+  if (!parsed.success) throw new Error(z.prettifyError(parsed.error));
+  const { env = {}, ...top } = parsed.data;
+  const defaults = inherited.partial().parse(top);
+  const named = Object.entries(env).map(([name, own]) => ({
+    file,
+    name,
+    path: ["env", name],
+    own,
+    settings: { ...defaults, ...own },
+  }));
+  return [{ file, name: null, path: [], own: top, settings: top }, ...named];
+}

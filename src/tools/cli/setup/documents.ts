@@ -1,0 +1,93 @@
+import { isDeepStrictEqual } from "node:util";
+import { patch } from "@decimalturn/toml-patch";
+import * as jsonc from "jsonc-parser";
+import * as toml from "smol-toml";
+
+/** A value to add to a JSON or TOML document. Missing parents are created. */
+export interface Addition {
+  readonly path: readonly string[];
+  readonly value: unknown;
+  /** Whether `path` leads to a list, and the value becomes its last item. */
+  readonly isItem?: true;
+}
+
+type Table = Record<string, unknown>;
+
+export const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
+
+/** A text with more lines at its end. */
+export function withLines(text: string, lines: string): string {
+  const start = text === "" || text.endsWith("\n") ? "" : "\n";
+  return text + `${start}${lines}\n`.replaceAll("\n", lineEndOf(text));
+}
+
+/** Parses TOML or JSON with comments, by the file's name, with the parsers that Wrangler uses. Throws. */
+export function parseDocument(file: string, text: string): Table {
+  const withoutBom = text.replace(/^\uFEFF/, "");
+  // The clone has ordinary prototypes, so documents can be compared.
+  if (file.endsWith(".toml")) return structuredClone(toml.parse(withoutBom));
+  const errors: jsonc.ParseError[] = [];
+  const document = jsonc.parse(withoutBom, errors, { allowTrailingComma: true });
+  const [first] = errors;
+  if (first === undefined) return document;
+  const line = withoutBom.slice(0, first.offset).split("\n").length;
+  throw new Error(`${jsonc.printParseErrorCode(first.error)} in line ${line}`);
+}
+
+/** An addition as a document of its own, for a user who edits the file by hand. */
+export function snippetOf(file: string, addition: Addition): string {
+  const document = added({}, addition);
+  return file.endsWith(".toml") ? toml.stringify(document).trim() : JSON.stringify(document).slice(1, -1);
+}
+
+/** A document's text with an addition. Null if no edit parses to exactly the old values and the new one. */
+export function withAddition(file: string, text: string, addition: Addition): string | null {
+  const wanted = added(parseDocument(file, text), addition);
+  const snippet = snippetOf(file, addition);
+  const tomlEdits = [
+    // A new table reads best at the end, and a new top-level key must come before all tables.
+    () => (snippet.startsWith("[") ? withLines(text, `\n${snippet}`) : belowDate(text, snippet)),
+    // Older versions of Wrangler refuse a trailing comma in an inline table.
+    () => patch(text, wanted, { trailingComma: false }),
+  ];
+  for (const edit of file.endsWith(".toml") ? tomlEdits : [() => editJson(text, addition)]) {
+    try {
+      const edited = edit();
+      if (isDeepStrictEqual(parseDocument(file, edited), wanted)) return edited;
+    } catch {
+      // The document's layout does not allow this edit.
+    }
+  }
+  return null;
+}
+
+const belowDate = (text: string, line: string): string =>
+  text.replace(/^compatibility_date\b.*/m, (date) => date + lineEndOf(text) + line);
+
+function added(table: Table, { path: [key = "", ...path], ...addition }: Addition): Table {
+  const old = table[key];
+  if (path.length > 0) return { ...table, [key]: added(Object(old), { ...addition, path }) };
+  return { ...table, [key]: addition.isItem ? [old ?? [], addition.value].flat() : addition.value };
+}
+
+/** By itself, `modify` would reformat the line before the new value, and take that line's comment away. */
+function editJson(text: string, { path, value, isItem }: Addition): string {
+  const eol = lineEndOf(text);
+  const [, unit = "  "] = /^([ \t]+)"/m.exec(text) ?? [];
+  const formattingOptions = { eol, insertSpaces: !unit.startsWith("\t"), tabSize: unit.length };
+  const target = isItem ? [...path, -1] : [...path];
+  const [edit] = jsonc.modify(text, target, value, {});
+  if (!edit?.content.startsWith(","))
+    return jsonc.applyEdits(text, jsonc.modify(text, target, value, { formattingOptions }));
+
+  const [before, after] = [text.slice(0, edit.offset), text.slice(edit.offset)];
+  const member = edit.content.slice(1);
+  const lineEnd = /^(,?)([ \t]*(?:\/\/.*|\/\*.*\*\/)?)(?=\r?\n)/.exec(after);
+  if (lineEnd === null) return `${before}, ${member}${after}`;
+  const [rest, comma, comment] = lineEnd;
+  const [indent] = /^[ \t]*/.exec(before.slice(before.lastIndexOf("\n") + 1)) ?? [];
+  const head = `${before},${comment}${eol}${indent}`;
+  const edited = head + member + comma + after.slice(rest.length);
+  const range = { offset: head.length, length: member.length };
+  return jsonc.applyEdits(edited, jsonc.format(edited, range, formattingOptions));
+}

@@ -1,0 +1,71 @@
+import { spawnSync } from "node:child_process";
+import { accessSync, constants, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { type Addition, snippetOf, withAddition } from "./documents.ts";
+
+/** Something that is wrong in a project's file. `doctor` reports it, and `init` fixes it if it can. */
+export interface Fault {
+  readonly file: string;
+  /** What is wrong, and how to fix it by hand. */
+  readonly text: string;
+  /** Set if the Worker runs in spite of the fault. */
+  readonly isWarning?: true;
+  /** Returns the fixed text of the file, or null if it can't be edited. */
+  readonly fix?: (text: string) => string | null;
+}
+
+/** The fault of a JSON or TOML file that lacks a value. */
+export function lacking(file: string, what: string, addition: Addition): Fault {
+  const snippet = snippetOf(file, addition);
+  return { file, text: `${what} Add:\n${snippet}`, fix: (text) => withAddition(file, text, addition) };
+}
+
+/** A project's files, with changes that stay in memory until `save`. Names are relative to `directory`. */
+export class Draft {
+  readonly directory: string;
+  readonly #changed = new Map<string, string>();
+
+  constructor(directory: string) {
+    this.directory = directory;
+  }
+
+  has(file: string): boolean {
+    const path = resolve(this.directory, file);
+    return this.#changed.has(file) || (existsSync(path) && statSync(path).isFile());
+  }
+
+  /** A missing file reads as empty. */
+  read(file: string): string {
+    if (!this.has(file)) return "";
+    return this.#changed.get(file) ?? readFileSync(resolve(this.directory, file), "utf8");
+  }
+
+  write(file: string, text: string): void {
+    this.#changed.set(file, text);
+  }
+
+  /** Writes the changes. Throws before the first write if a file is read-only. */
+  save(): void {
+    const files = [...this.#changed].map(([file, text]) => ({ path: resolve(this.directory, file), text }));
+    for (const { path } of files) accessSync(existsSync(path) ? path : this.directory, constants.W_OK);
+    // The mode applies only to new files, and those may hold a secret.
+    for (const { path, text } of files) writeFileSync(path, text, { mode: 0o600 });
+  }
+
+  isTracked(file: string): boolean {
+    return this.#git("ls-files", "--error-unmatch", "--", file) === 0;
+  }
+
+  isIgnored(file: string): boolean {
+    if (this.isTracked(file)) return false;
+    const lines = this.read(".gitignore").split(/\r?\n/);
+    const status = this.#git("check-ignore", "--quiet", "--", file);
+    if (status === 0 || lines.includes(file)) return true;
+    // Any status but 0 and 1 means that the project has no repository yet.
+    return status !== 1 && lines.some((line) => line.endsWith("*") && file.startsWith(line.slice(0, -1)));
+  }
+
+  #git(...args: readonly string[]): number | null {
+    return spawnSync("git", args, { cwd: this.directory, stdio: "ignore" }).status;
+  }
+}

@@ -1,0 +1,77 @@
+import { dirname, join, normalize } from "node:path";
+import type { Environment } from "./config.ts";
+import { withLines } from "./documents.ts";
+import type { Draft, Fault } from "./draft.ts";
+import { classNames } from "./objects.ts";
+
+/** A module without the comments that begin a line. Later in a line, `/*` is often part of a route. */
+export const codeOf = (draft: Draft, file: string): string =>
+  draft.read(file).replaceAll(/^\s*(\/\/.*|\/\*[\s\S]*?\*\/)/gm, "");
+
+/** The file that a relative import leads to. */
+export function resolveImport(draft: Draft, importer: string, specifier: string): string | undefined {
+  if (!specifier.startsWith(".")) return undefined;
+  const base = join(dirname(importer), specifier).replace(/\.js$/, "");
+  const endings = ["", ".ts", ".tsx", ".js", ".jsx", "/index.ts", "/index.js"];
+  return endings.map((ending) => base + ending).find((file) => draft.has(file));
+}
+
+/** The values that a module exports. Patterns find them, because the module may be TypeScript with JSX. */
+function exportsOf(draft: Draft, file: string, seen = new Set<string>()): readonly string[] {
+  if (seen.has(file)) return [];
+  seen.add(file);
+  const code = codeOf(draft, file);
+  const all = (pattern: RegExp) => Array.from(code.matchAll(pattern), ([, found = ""]) => found);
+  const declared = all(/(?:^|[;}])\s*export\s+(?:(?:class|const|let|var)\s+)?(\w+)/gm);
+  const listed = all(/(?:^|[;}])\s*export\s*\{([^}]*)(?=\})/gm)
+    .flatMap((list) => list.replaceAll(/\/\/.*|\/\*.*?\*\//g, "").split(","))
+    .map((item) => item.trim().replace(/^\S+\s+as\s+/, ""));
+  const forwarded = all(/^\s*export\s*\*\s*from\s*["'](.+?)["']/gm).flatMap((specifier) => {
+    if (specifier === "timberline") return classNames;
+    const other = resolveImport(draft, file, specifier);
+    return other === undefined ? [] : exportsOf(draft, other, seen);
+  });
+  return [...declared, ...listed, ...forwarded];
+}
+
+/** Whether a build or an installation would overwrite a change of this file. */
+function isGenerated(draft: Draft, file: string): boolean {
+  const folders = dirname(file).split(/[\\/]/);
+  const isOutput = folders.some((folder) => /^(\.\w.*|node_modules|dist|build|out)$/.test(folder));
+  return !draft.has(file) || isOutput || draft.isIgnored(file);
+}
+
+/** The Worker's entry must export both classes. */
+export function* entryFaults({ file, name, own: { main } }: Environment, draft: Draft): Generator<Fault> {
+  if (main === undefined) {
+    if (name === null) yield { file, text: "Timberline runs in a Worker. Set `main` to the Worker's entry." };
+    return;
+  }
+  const entry = normalize(main);
+  const exported = exportsOf(draft, entry);
+  const missing = classNames.filter((one) => !exported.includes(one));
+  if (missing.length === 0) return;
+  const line = `export { ${missing.join(", ")} } from "timberline";`;
+  if (isGenerated(draft, entry)) {
+    yield { file, text: ownEntryAdvice(main, line) };
+  } else if (!exported.includes("default")) {
+    yield { file: entry, text: `It must be an ES module with a default export, and this line:\n${line}` };
+  } else {
+    const fix = (text: string) => withLines(text, `\n${line}`);
+    yield { file: entry, text: `It does not export ${missing.join(" and ")}. Add:\n${line}`, fix };
+  }
+}
+
+function ownEntryAdvice(main: string, line: string): string {
+  const isFile = /\.[cm]?[jt]sx?$/.test(main) && !main.startsWith("@");
+  const specifier = isFile ? `./${main.replace(/^\.\//, "")}` : main;
+  const advice = `${main} is missing, generated or part of a package, so it can't export Timberline's classes.
+Set \`main\` to a new file worker.ts with these lines:
+import app from "${specifier}";
+${line}
+export default app;`;
+  if (!main.includes(".svelte-kit")) return advice;
+  return `${advice}
+SvelteKit's adapter overwrites the file that \`main\` names. So first copy this configuration to another
+file, and pass that file's name to the adapter as its option \`config\`.`;
+}

@@ -1,0 +1,128 @@
+import { describeError } from "../failure.ts";
+import { ownDependency } from "../project.ts";
+import { assetFaults } from "./assets.ts";
+import { compatibilityFaults } from "./compatibility.ts";
+import { configFileOf, type Environment, environmentsOf } from "./config.ts";
+import { parseDocument } from "./documents.ts";
+import { Draft, type Fault, lacking } from "./draft.ts";
+import { codeOf, entryFaults } from "./entry.ts";
+import { bindingFaults, classFaults } from "./objects.ts";
+import { secretFaults, secretName } from "./secret.ts";
+import { variableFaults } from "./variables.ts";
+
+type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<Fault>;
+
+const rules: readonly Rule[] = [
+  compatibilityFaults,
+  bindingFaults,
+  classFaults,
+  variableFaults,
+  assetFaults,
+  entryFaults,
+  secretFaults,
+];
+
+/** A fault, and what was done about it. */
+export interface Finding {
+  readonly file: string;
+  readonly lines: readonly string[];
+  readonly isWarning: boolean;
+  /** The changed lines, each after `+` or `-`. Null: only the user can fix the fault. */
+  readonly diff: readonly string[] | null;
+}
+
+export interface Inspection {
+  /** The name of Wrangler's configuration. */
+  readonly file: string;
+  /** Whether the configuration named one of Timberline's objects already. */
+  readonly hasTimberline: boolean;
+  readonly findings: readonly Finding[];
+  /** The project with the fixes. */
+  readonly draft: Draft;
+}
+
+/**
+ * Finds the faults of a project, and fixes them in a draft. Each rule sees the earlier fixes, so an
+ * environment does not repeat what it inherits. Null: the directory has no configuration of Wrangler.
+ */
+export function inspectProject(directory: string, basePath: string): Inspection | null {
+  const draft = new Draft(directory);
+  const file = configFileOf(draft);
+  if (file === undefined) return null;
+  const hasTimberline = /timberline_?(node|runner)/i.test(draft.read(file));
+  const findings: Finding[] = [];
+  for (const fault of faultsOf(draft, file, basePath)) {
+    const before = draft.read(fault.file);
+    const after = fault.fix?.(before) ?? null;
+    if (after !== null) draft.write(fault.file, after);
+    findings.push({
+      file: fault.file,
+      lines: fault.text.split("\n"),
+      isWarning: fault.isWarning ?? false,
+      diff: after === null ? null : diffOf(before, after),
+    });
+  }
+  return { file, hasTimberline, findings, draft };
+}
+
+/** What the advice on mounting the API depends on. */
+export function describeEntry({ draft, file }: Inspection) {
+  const entry = environmentsOf(draft, file)[0]?.settings.main ?? "";
+  const code = codeOf(draft, entry);
+  return { entry, usesHono: /\bnew \w*Hono\b/.test(code), isMounted: /\btimberline[(<]/.test(code) };
+}
+
+function* faultsOf(draft: Draft, file: string, basePath: string): Generator<Fault> {
+  let environments: readonly Environment[];
+  try {
+    environments = environmentsOf(draft, file);
+  } catch (error) {
+    yield unreadable(file, error);
+    return;
+  }
+  for (const rule of rules) {
+    for (const [at, original] of environments.entries()) {
+      const environment = environmentsOf(draft, file)[at] ?? original;
+      const where = environment.name === null ? "" : `Environment ${environment.name}: `;
+      for (const fault of rule(environment, draft, basePath)) yield { ...fault, text: where + fault.text };
+    }
+  }
+  yield* dependencyFaults(draft);
+}
+
+function* dependencyFaults(draft: Draft): Generator<Fault> {
+  const file = "package.json";
+  // In a workspace, a folder further up may have the dependencies.
+  if (!draft.has(file)) return;
+  try {
+    const { name, dependencies, devDependencies } = parseDocument(file, draft.read(file));
+    const declared = Object.assign({}, dependencies, devDependencies);
+    if (name === "timberline" || "timberline" in declared) return;
+    const addition = { path: ["dependencies", "timberline"], value: ownDependency() };
+    yield lacking(file, "Timberline is not a dependency.", addition);
+  } catch (error) {
+    yield unreadable(file, error);
+  }
+}
+
+const unreadable = (file: string, error: unknown): Fault => ({
+  file,
+  text: `It can't be read: ${describeError(error).trim()}
+Correct it, or see "Set it up by hand" in Timberline's docs/guides/library.md.`,
+});
+
+/** The lines of one edit. It shows no lines around them, because those may hold secrets. */
+function diffOf(before: string, after: string): readonly string[] {
+  const [removed, added] = [before.split(/\r?\n/), after.split(/\r?\n/)];
+  // A line that only gains a comma is not worth showing.
+  const isSame = (at: number) => removed.at(at)?.replaceAll(",", "") === added.at(at)?.replaceAll(",", "");
+  for (const end of [0, -1]) {
+    while (removed.length > 0 && isSame(end)) {
+      removed.splice(end, 1);
+      added.splice(end, 1);
+    }
+  }
+  const shown = added.map((line) => (line.startsWith(`${secretName}=`) ? `${secretName}=(random)` : line));
+  const marked = (sign: string, lines: string[]) => lines.filter(Boolean).map((line) => `${sign} ${line.replaceAll("\t", "  ")}`);
+  return [...marked("-", removed), ...marked("+", shown)];
+}

@@ -1,0 +1,84 @@
+import { type Environment, environmentsOf, type Settings } from "./config.ts";
+import { type Draft, type Fault, lacking } from "./draft.ts";
+
+/** Timberline's Durable Object classes, by the names of their bindings. */
+const objects = { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "TimberlineRunner" };
+
+export const classNames: readonly string[] = Object.values(objects);
+
+export function* bindingFaults({ file, path, settings }: Environment): Generator<Fault> {
+  for (const [name, className] of Object.entries(objects)) {
+    const binding = settings.durable_objects?.bindings?.find((one) => one.name === name);
+    if (binding === undefined) {
+      yield lacking(file, `The binding ${name} is missing.`, {
+        path: [...path, "durable_objects", "bindings"],
+        value: { name, class_name: className },
+        isItem: true,
+      });
+    } else if (binding.class_name !== className) {
+      yield { file, text: `${name} is bound to ${binding.class_name}. Set class_name to "${className}".` };
+    } else if (binding.script_name !== undefined) {
+      yield { file, text: `${name} must be bound to this Worker's own class. Remove its script_name.` };
+    }
+  }
+}
+
+/** Both classes must be declared with SQLite storage, in `migrations` or in `exports`. */
+export function* classFaults(environment: Environment, draft: Draft): Generator<Fault> {
+  const { file, path, settings } = environment;
+  if (usesExports(settings) && usesMigrations(settings)) {
+    yield { file, text: "Durable Objects are declared in both `exports` and `migrations`. Use only one." };
+    return;
+  }
+  const storage = storageOf(settings);
+  const missing = classNames.filter((name) => !storage.has(name));
+  for (const name of classNames.filter((one) => storage.has(one) && storage.get(one) !== "sqlite")) {
+    const how = usesMigrations(settings)
+      ? "Move it from new_classes to new_sqlite_classes."
+      : 'Declare it with the type "durable-object" and the storage "sqlite".';
+    yield { file, text: `${name} has no SQLite storage. ${how}` };
+  }
+  if (missing.length === 0) return;
+
+  // Every version of Wrangler knows migrations, so they are the default.
+  const hasExports = environmentsOf(draft, file).some(({ own }) => usesExports(own));
+  if (hasExports && !usesMigrations(settings)) {
+    const value = { type: "durable-object", storage: "sqlite" };
+    for (const name of missing)
+      yield lacking(file, `The class ${name} is not declared.`, { path: [...path, "exports", name], value });
+  } else {
+    yield lacking(file, `No migration creates ${missing.join(" and ")}.`, {
+      path: [...path, "migrations"],
+      value: { tag: unusedTag(settings), new_sqlite_classes: missing },
+      isItem: true,
+    });
+  }
+}
+
+const usesMigrations = ({ migrations = [] }: Settings): boolean => migrations.length > 0;
+
+const usesExports = ({ exports = {} }: Settings): boolean =>
+  Object.values(exports).some(({ type }) => type === "durable-object");
+
+/** The kind of storage of each class that exists after all migrations. */
+function storageOf({ exports = {}, migrations = [] }: Settings): ReadonlyMap<string, string | undefined> {
+  const storage = new Map(Object.entries(exports).map(([name, one]) => [name, one.storage]));
+  for (const migration of migrations) {
+    for (const name of migration.deleted_classes ?? []) storage.delete(name);
+    for (const { from, to } of migration.renamed_classes ?? []) {
+      storage.set(to, storage.get(from));
+      storage.delete(from);
+    }
+    for (const name of migration.new_classes ?? []) storage.set(name, "legacy-kv");
+    for (const name of migration.new_sqlite_classes ?? []) storage.set(name, "sqlite");
+    // Only the other Worker's configuration tells the storage of a transferred class.
+    for (const { to } of migration.transferred_classes ?? []) storage.set(to, "sqlite");
+  }
+  return storage;
+}
+
+function unusedTag({ migrations = [] }: Settings): string {
+  let version = 1;
+  while (migrations.some(({ tag }) => tag === `timberline-v${version}`)) version++;
+  return `timberline-v${version}`;
+}

@@ -1,0 +1,62 @@
+import { randomBytes } from "node:crypto";
+import { parseEnv } from "node:util";
+import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
+import { type Environment, environmentsOf } from "./config.ts";
+import { withLines } from "./documents.ts";
+import { type Draft, type Fault, lacking } from "./draft.ts";
+
+export const secretName = "TIMBERLINE_ADMIN_TOKEN";
+
+/** The files from which Wrangler takes local secrets: one `.dev.vars` file, or else all `.env` files. */
+function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
+  const suffixes = name === null ? [""] : ["", `.${name}`];
+  const devVars = suffixes.map((suffix) => `.dev.vars${suffix}`).findLast((file) => draft.has(file));
+  if (devVars !== undefined) return [devVars];
+  return suffixes.flatMap((one) => [`.env${one}`, `.env${one}.local`]).filter((file) => draft.has(file));
+}
+
+/** Where a new secret goes. A new `.dev.vars` would hide the `.env` files of all environments. */
+function fileForSecret(environment: Environment, draft: Draft): string {
+  const last = secretFilesOf(environment, draft).at(-1);
+  if (last !== undefined && (last.startsWith(".dev.vars") || draft.isIgnored(last))) return last;
+  const inUse = environmentsOf(draft, environment.file).flatMap((one) => secretFilesOf(one, draft));
+  return inUse.some((file) => file.startsWith(".env")) ? ".env.local" : ".dev.vars";
+}
+
+/** On the developer's machine, the Worker needs a secret that git does not see. */
+export function* secretFaults(environment: Environment, draft: Draft): Generator<Fault> {
+  const { path, settings } = environment;
+  const texts = secretFilesOf(environment, draft).map((file) => draft.read(file));
+  const vars = Object.assign({}, settings.vars, ...texts.map((text) => parseEnv(text)));
+  // A local cluster needs no token, and would begin to ask for one.
+  if (vars.TIMBERLINE_LOCAL === "on" || draft.read("package.json").includes("TIMBERLINE_LOCAL:on")) return;
+  if (!asksForToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);
+
+  const holders = secretFilesOf(environment, draft).filter((one) => secretName in parseEnv(draft.read(one)));
+  for (const file of holders.filter((one) => !draft.isIgnored(one))) {
+    const text = `It does not keep the secret in ${file} out of git. Add:\n${file}`;
+    yield draft.isTracked(file)
+      ? trackedSecrets(file)
+      : { file: ".gitignore", isWarning: true, text, fix: (old) => withLines(old, file) };
+  }
+  if (holders.length > 0 && settings.secrets && !settings.secrets.required?.includes(secretName)) {
+    const addition = { path: [...path, "secrets", "required"], value: secretName, isItem: true } as const;
+    yield lacking(environment.file, "Wrangler loads only the secrets that are listed.", addition);
+  }
+}
+
+function missingSecret(file: string, draft: Draft): Fault {
+  if (draft.isTracked(file)) return trackedSecrets(file);
+  return {
+    file,
+    isWarning: true,
+    text: `It has no ${secretName}, which the dashboard and the command line need on this machine.`,
+    fix: (text) => withLines(text, `${secretName}=${randomBytes(32).toString("hex")}`),
+  };
+}
+
+const trackedSecrets = (file: string): Fault => ({
+  file,
+  isWarning: true,
+  text: `Git tracks it, so it is no place for ${secretName}. Run \`git rm --cached ${file}\`, then \`init\`.`,
+});
