@@ -58,7 +58,9 @@ function reportText(report: Report): string {
   if (changed.size === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
   paragraphs.push(...findings.filter(({ diff }) => diff === null).map(findingText));
   if (findings.some(({ diff }) => diff?.some((line) => line.includes("run_worker_first"))))
-    paragraphs.push("Only the paths in run_worker_first reach your Worker. Check that it has all your routes.");
+    paragraphs.push(
+      "Only the paths in run_worker_first reach your Worker. Check that it has all your routes.",
+    );
   if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
 
   if (addsDependency(findings)) paragraphs.push("Install the new dependency: npm install");

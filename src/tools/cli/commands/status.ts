@@ -153,7 +153,8 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
   if (!isAsked && !project?.hasTimberline) return;
   if (project === null) throw new Failure("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
   const what = "files";
-  if (project.findings.length === 0) yield { what, ...well(`${project.file} has all that Timberline needs.`) };
+  if (project.findings.length === 0)
+    yield { what, ...well(`${project.file} has all that Timberline needs.`) };
   for (const { file, lines, isWarning, diff } of project.findings) {
     const text = `${file}: ${lines.join(" ")}${diff === null ? "" : " (`timberline init` fixes this.)"}`;
     yield { what, ...(isWarning ? warning(text) : down(text)) };

@@ -22,7 +22,8 @@ export function* assetFaults(environment: Environment, draft: Draft, basePath: s
       yield { file, text: `"${conflict}" in run_worker_first overlaps ${basePath}. Choose another --path.` };
       return;
     }
-    for (const value of beyond(rules)) yield { ...lacking(file, what, { path, value, isItem: true }), isWarning: true };
+    for (const value of beyond(rules))
+      yield { ...lacking(file, what, { path, value, isItem: true }), isWarning: true };
   } else if (settings.main !== undefined && servesOnlyApi(draft, settings.main)) {
     yield { ...lacking(file, what, { path, value: ["/api/*", ...beyond(["/api/*"])] }), isWarning: true };
   } else {

@@ -4,10 +4,18 @@ import { type Fault, lacking } from "./draft.ts";
 /** From this date on a Worker has `exports`, which Timberline imports. */
 export const oldestDate = "2025-11-17";
 
-/** The flags that Timberline needs (decision 37). From the date `since` on, a flag is the default. */
+/** The flags that Timberline needs (decision 37). An application may insist on the opposite, at a risk. */
 const flags = [
-  { flag: "enable_request_signal", opposite: "disable_request_signal", since: "2026-11-01" },
-  { flag: "no_web_socket_compression", opposite: "web_socket_compression", since: null },
+  {
+    flag: "enable_request_signal",
+    opposite: "disable_request_signal",
+    risk: "a read keeps waiting after its client has gone",
+  },
+  {
+    flag: "no_web_socket_compression",
+    opposite: "web_socket_compression",
+    risk: "a hostile client's small frame can unpack to a large message",
+  },
 ];
 
 export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<Fault> {
@@ -16,9 +24,10 @@ export function* compatibilityFaults({ file, path, own, settings }: Environment)
   if (date < oldestDate) yield { file, text: `Set compatibility_date to "${oldestDate}" or later.` };
 
   const missing: string[] = [];
-  for (const { flag, opposite, since } of flags) {
-    if (present.includes(opposite)) yield { file, text: `Remove the compatibility flag ${opposite}.` };
-    else if (!present.includes(flag) && (since === null || date < since)) missing.push(flag);
+  for (const { flag, opposite, risk } of flags) {
+    if (present.includes(opposite))
+      yield { file, isWarning: true, text: `With the flag ${opposite}, ${risk}.` };
+    else if (!present.includes(flag)) missing.push(flag);
   }
   const list = [...path, "compatibility_flags"];
   if (own.compatibility_flags !== undefined) {

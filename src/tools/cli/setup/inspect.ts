@@ -123,6 +123,7 @@ function diffOf(before: string, after: string): readonly string[] {
     }
   }
   const shown = added.map((line) => (line.startsWith(`${secretName}=`) ? `${secretName}=(random)` : line));
-  const marked = (sign: string, lines: string[]) => lines.filter(Boolean).map((line) => `${sign} ${line.replaceAll("\t", "  ")}`);
+  const marked = (sign: string, lines: string[]) =>
+    lines.filter(Boolean).map((line) => `${sign} ${line.replaceAll("\t", "  ")}`);
   return [...marked("-", removed), ...marked("+", shown)];
 }
