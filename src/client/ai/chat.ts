@@ -8,7 +8,7 @@ import { valuesIn } from "./fragments.ts";
 import { beginTurn, deleteHistory, type History, readHistory } from "./history.ts";
 import { type ChatMessage, chunksOf, coalesce, type Fields, withoutOpenCalls } from "./messages.ts";
 import { busy, eventStream, positionIn, resumed } from "./responses.ts";
-import { merged } from "./submission.ts";
+import { merged, type Submission } from "./submission.ts";
 
 /** How a chat's answers are written and read. */
 export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
@@ -48,7 +48,7 @@ export class Chat {
     return state?.closed === true ? this.#withAnswer(history) : history.messages;
   }
 
-  async submit(request: Request, sent: readonly ChatMessage[], ask: Ask): Promise<Response> {
+  async submit(request: Request, sent: Submission, ask: Ask): Promise<Response> {
     const shown = positionIn(request).id;
     const history = await readHistory(this.#log);
     if (await this.#newest(history)?.isRunning()) throw busy();

@@ -16,6 +16,9 @@ export const messagesParameter = "messages";
 /** The parameter of a URL that has the version of the last message that the page was loaded with. */
 export const lastParameter = "last";
 
+/** The field of a posted body that has the ids of all messages of the page. */
+export const shownIdsField = "timberlineShownIds";
+
 /** `ID:HASH`, with the 32-bit FNV-1a of the message's parts and metadata. Empty: there is no message. */
 export function versionOf(message: ChatMessage | undefined): string {
   if (message === undefined) return "";

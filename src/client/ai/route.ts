@@ -95,9 +95,9 @@ export function chatRoute<Message extends ChatMessage>(
     if (request.method === "DELETE") return (isOfMessages ? chat.clear() : chat.stop(request)).then(nothing);
     if (request.method !== "POST")
       return new Response(null, { status: 405, headers: { Allow: "GET, POST, DELETE" } });
-    const { messages, ...body } = await submissionIn(request);
-    return chat.submit(request, messages, (turn) =>
-      options.answer({ ...turn, messages: turn.messages as Message[], owner, id, body }),
+    const sent = await submissionIn(request);
+    return chat.submit(request, sent, (turn) =>
+      options.answer({ ...turn, messages: turn.messages as Message[], owner, id, body: sent.body }),
     );
   }
 

@@ -1,22 +1,28 @@
 /** What a page posts, and how much of it gets into the history. */
+import { shownIdsField } from "./events.ts";
 import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts";
 import { Refusal } from "./responses.ts";
 
-/** The body that the AI SDK's transport posts. */
-interface Submission {
+/** What the AI SDK's transport posts. */
+export interface Submission {
+  /** All messages of the page, or only its last ones. */
   readonly messages: readonly ChatMessage[];
-  readonly [field: string]: unknown;
+  /** The ids of all messages of the page, if it may have sent only some. */
+  readonly shownIds: ReadonlySet<unknown>;
+  /** The other fields. */
+  readonly body: Readonly<Record<string, unknown>>;
 }
 
 export async function submissionIn(request: Request): Promise<Submission> {
   // A form on another site can send the user's cookies, but not this type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
     throw new Refusal(415, "The body must have the type application/json.");
-  const body = (await request.json().catch(() => null)) as Record<string, unknown> | null;
-  const messages = body?.messages;
+  const posted = (await request.json().catch(() => null)) as Record<string, unknown> | null;
+  // The AI SDK's guide to persistence sends the last message as `message`.
+  const { messages = [posted?.message], [shownIdsField]: ids, ...body } = posted ?? {};
   if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
     throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
-  return { ...body, messages };
+  return { messages, shownIds: new Set(Array.isArray(ids) ? ids : []), body };
 }
 
 function isMessage(message: Partial<ChatMessage> | null): boolean {
@@ -42,7 +48,7 @@ const stale = (): Refusal => new Refusal(409, "This chat has changed in another 
  */
 export function merged(
   stored: readonly ChatMessage[],
-  sent: readonly ChatMessage[],
+  { messages: sent, shownIds }: Submission,
   isCurrent: boolean,
 ): ChatMessage[] {
   const sentById = new Map(sent.map((message) => [message.id, message]));
@@ -54,7 +60,8 @@ export function merged(
 
   const answeredAt = sent.findLastIndex(({ role }) => role !== "user");
   const questions = sent.slice(Math.max(knownAt, answeredAt) + 1);
-  if (questions.length > 0) return [...(isCurrent ? all.slice(0, index + 1) : all), ...questions];
+  const lastKept = stored.findLastIndex(({ id }) => id === known?.id || shownIds.has(id));
+  if (questions.length > 0) return [...(isCurrent ? all.slice(0, lastKept + 1) : all), ...questions];
 
   const own = stored[index];
   if (known === undefined || known !== sent.at(-1) || known.role !== own?.role) throw stale();

@@ -7,6 +7,7 @@ import {
   lastParameter,
   messagesParameter,
   positionParameter,
+  shownIdsField,
   versionOf,
 } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
@@ -47,8 +48,10 @@ export function resumableTransport<Class extends new (options: never) => object>
 ): InstanceType<Class> & { readonly stop: () => Promise<void>; readonly clear: () => Promise<void> } {
   const viewer = new Viewer(options);
   const { api } = options;
+  const { prepareSendMessagesRequest: prepare } = options as { prepareSendMessagesRequest?: Prepare };
   const all = {
     ...(options as ResumableOptions),
+    prepareSendMessagesRequest: prepare && withShownIds(prepare),
     fetch: (url: string, init: RequestInit) => viewer.fetch(url, init),
     prepareReconnectToStreamRequest: () => ({ api }),
     // assistant-ui resumes only if this storage has an id. It always has one, because only the server knows what is running.
@@ -58,6 +61,17 @@ export function resumableTransport<Class extends new (options: never) => object>
     stop: () => viewer.stop(),
     clear: () => viewer.clear(),
   });
+}
+
+type Prepare = (request: { messages: readonly ChatMessage[] }) => MaybeLater<{ body?: object } | undefined>;
+
+/** Without the ids, a message that `prepare` leaves out would look like one that an edit has removed. */
+function withShownIds(prepare: Prepare): Prepare {
+  return async (request) => {
+    const ids = request.messages.map(({ id }) => id);
+    const prepared = await prepare(request);
+    return prepared?.body ? { ...prepared, body: { ...prepared.body, [shownIdsField]: ids } } : prepared;
+  };
 }
 
 /** A connection without bytes for this long is lost, ms. The server passes on the writer's keep-alives. */

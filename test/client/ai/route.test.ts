@@ -131,6 +131,26 @@ test("a stale tab adds its question to the turns that it missed, and can't regen
   expect((await logs()).map(({ ttlS }) => ttlS)).toEqual([null, null, null]);
 });
 
+test.for<[string, (all: UIMessage[]) => object]>([
+  ["its last message", (all) => ({ messages: all.slice(-1) })],
+  ["its last message as `message`", (all) => ({ message: all.at(-1) })],
+  ["its first and last message", (all) => ({ messages: all.toSpliced(1, all.length - 2) })],
+])("a page that sends only %s keeps the history, and can edit it", async ([, bodyOf]) => {
+  const { route, ask, answer, saved, prompts } = serve();
+  const prepareSendMessagesRequest = ({ messages }: { messages: UIMessage[] }) => ({ body: bodyOf(messages) });
+  const tab = await loadTab(route, "1", {}, { prepareSendMessagesRequest });
+  for (const text of "abc") await ask(tab, text);
+  expect(textsOf(prompts.at(-1))).toEqual([..."aAbBc"]);
+  await answer(tab.regenerate(), ...words("X"));
+  expect(await saved()).toEqual([..."aAbBcX"]);
+  tab.messages = tab.messages.slice(0, 2);
+  await ask(tab, "d");
+  expect(await saved()).toEqual([..."aAdD"]);
+  tab.messages = [];
+  await ask(tab, "e");
+  expect(await saved()).toEqual([..."eE"]);
+});
+
 test("a page can approve a call only once, and can forge neither its input nor other messages", async () => {
   const { open, answer, prompts } = serve();
   const first = await open();

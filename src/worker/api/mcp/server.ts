@@ -40,11 +40,13 @@ const messageInput = z.object({
   method: short,
   params: z
     .object({
-      name: short.optional(),
-      protocolVersion: short.optional(),
-      _meta: z.object({ [versionKey]: short.optional() }).optional(),
+      name: short.nullish(),
+      protocolVersion: short.nullish(),
+      _meta: z.object({ [versionKey]: short.optional() }).nullish(),
     })
-    .default({}),
+    // Clients in some languages write null for what they leave out.
+    .nullish()
+    .transform((params) => params ?? {}),
 });
 
 type Message = z.output<typeof messageInput>;
@@ -158,11 +160,11 @@ function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant)
 /** The result of a tool. A problem is a result too, so that the model can read it. */
 async function called(
   c: Context<AppEnv>,
-  { params: { name = "" } }: Message,
+  { params: { name } }: Message,
   text: string,
   ask: Ask,
 ): Promise<object> {
-  const response = await runTool(name, text, ask).catch((error: unknown) => {
+  const response = await runTool(name ?? "", text, ask).catch((error: unknown) => {
     if (error instanceof Problem) return problemResponse(error, prefixOf(c.env));
     throw error;
   });

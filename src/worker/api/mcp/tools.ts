@@ -112,6 +112,10 @@ const tools = new Map(
   }),
 );
 
+/** OpenAPI's `example` is no keyword of JSON Schema, and strict clients refuse it. */
+const jsonSchemaOf = (input: z.ZodType) =>
+  z.toJSONSchema(input, { io: "input", override: ({ jsonSchema }) => delete jsonSchema.example });
+
 /** The tools for a token with these actions, as `tools/list` describes them. */
 export function toolsFor(actions: readonly Action[]): readonly object[] {
   return [...tools]
@@ -119,7 +123,7 @@ export function toolsFor(actions: readonly Action[]): readonly object[] {
     .map(([name, { needs, description, input }]) => ({
       name,
       description,
-      inputSchema: z.toJSONSchema(input, { io: "input" }),
+      inputSchema: jsonSchemaOf(input),
       annotations: { readOnlyHint: needs === "read", destructiveHint: false, idempotentHint: true },
     }));
 }
@@ -131,9 +135,21 @@ export function toolsFor(actions: readonly Action[]): readonly object[] {
 export async function runTool(name: string, message: string, ask: Ask): Promise<Response | null> {
   const found = tools.get(name);
   if (found === undefined) return null;
-  const parsed = found.input.safeParse(argumentsIn(message));
+  const parsed = found.input.safeParse(withNumbers(argumentsIn(message), found.input));
   if (!parsed.success) throw invalidBody(parsed.error.issues);
   return found.run(parsed.data, ask);
+}
+
+/** Converts `"5"` to 5 where `input` wants a number. Many models put all arguments in quotes. */
+function withNumbers(sent: Readonly<Record<string, unknown>>, input: z.ZodType): object {
+  const converted = { ...sent };
+  for (const issue of input.safeParse(sent).error?.issues ?? []) {
+    const name = String(issue.path[0]);
+    const value = sent[name];
+    const wantsNumber = issue.code === "invalid_type" && issue.expected === "number";
+    if (wantsNumber && typeof value === "string" && /^-?\d+$/.test(value)) converted[name] = Number(value);
+  }
+  return converted;
 }
 
 /** Reads a page, and cuts it to the size of a result. `max_bytes` alone can't do that: a page has at least one whole batch. */

@@ -223,3 +223,22 @@ describe.each([null, ""])("a model that fills in %j", (blank) => {
     expect((await call("read_log", { log: "other" })).records).toMatchObject([...values, ...empty]);
   });
 });
+
+describe("what real clients send is accepted:", () => {
+  test.each([null, { _meta: null, cursor: null }])("the params %j", async (params) => {
+    const { json } = await api.sendJson("POST", "/mcp", { ...rpc("tools/list"), params }, admin);
+    expect(json.result.tools).toHaveLength(4);
+    expect(JSON.stringify(json)).not.toMatch(/"(example|_internal)":/);
+  });
+
+  test("numbers in quotes, while a text of digits stays a text", async () => {
+    const append = { log: "7", records: [{ data: "1" }, { data: "2" }], idempotency_key: "1" };
+    expect(await call("append_records", append)).toMatchObject({ start: 0 });
+    const next = { ...append, idempotency_key: "2", expected_seq: "2" };
+    expect(await call("append_records", next)).toMatchObject({ start: 2 });
+    const read = { log: "7", from: "1", limit: "1", wait_ms: "0" };
+    expect(await call("follow_log", read)).toMatchObject({ records: [{ data: "2" }] });
+    for (const limit of ["0", "5x", " ", true, [5]])
+      expect(await call("read_log", { log: "7", limit })).toMatchObject({ isError: true });
+  });
+});
