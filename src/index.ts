@@ -3,19 +3,18 @@
  * @module timberline
  */
 export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
+
+export { TimberlineNode } from "./node/timberline-node.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
 export type { HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
 export { handle, handleBatch } from "./runner/handle.ts";
+export { TimberlineRunner } from "./runner/timberline-runner.ts";
+export { TimberlineCache } from "./worker/cache.ts";
 export { client } from "./worker/own-client.ts";
 export { scheduled } from "./worker/scheduled.ts";
 export type { FollowedLog } from "./worker/service.ts";
+export { TimberlineService } from "./worker/service.ts";
 export { type TimberlineOptions, timberline } from "./worker/timberline.ts";
-export {
-  default,
-  TimberlineCache,
-  TimberlineNode,
-  TimberlineRunner,
-  TimberlineService,
-} from "./worker.ts";
+export { default } from "./worker.ts";

@@ -1,6 +1,6 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { Env } from "../protocol/platform/env.ts";
-import { api } from "./timberline.ts";
+import { api } from "./isolate-api.ts";
 
 /**
  * The entrypoint whose answers Cloudflare's cache keeps and joins: pages of logs. The Worker calls it after it has checked the

@@ -5,6 +5,7 @@ import type { Log } from "../client/log.ts";
 import type { Page, PageOptions, ReadOptions } from "../client/reading.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { client, serveOwn } from "./own-client.ts";
+import { wholeApp } from "./timberline.ts";
 
 /** Any JSON value, as far as the types of Workers RPC can carry it: neither `unknown` nor a recursive type. */
 export type RemoteJson = null | boolean | number | string | object;
@@ -19,7 +20,7 @@ export type FollowOptions = Pick<ReadOptions, "from"> & Pick<PageOptions, "waitM
 export class TimberlineService extends WorkerEntrypoint<Env> {
   /** Serves the whole API. Give the binding's `fetch` to this package's client. */
   override fetch(request: Request): Response | Promise<Response> {
-    return serveOwn(request, this.env);
+    return serveOwn(request, this.env, wholeApp);
   }
 
   /** Appends a record, or a batch as a whole, exactly once. Resolves with the position of its records. */

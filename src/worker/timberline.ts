@@ -5,17 +5,19 @@ import type { RouterRoute } from "hono/types";
 import type { Permissions } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { Region } from "../protocol/platform/regions.ts";
-import { type Api, createApi } from "../routing/context.ts";
-import { isolate } from "../routing/isolate.ts";
+import type { Api } from "../routing/context.ts";
 import { setOwnRegions } from "../routing/shard.ts";
 import { createApp } from "./api/app.ts";
+import { publicRoutes } from "./api/public-routes.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
 import { type AppEnv, executionOf } from "./http/request-context.ts";
+import { api } from "./isolate-api.ts";
 import { streamRoutes } from "./streams/route-table.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
 export function createWholeApp(api: Api): LazyApp {
   const app = createApp(api);
+  publicRoutes(app, api);
   streamRoutes(app, api);
   return app;
 }
@@ -39,9 +41,6 @@ export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
-
-/** The state of this isolate. It remembers which nodes lead. */
-export const api = createApi(isolate);
 
 export const wholeApp = createWholeApp(api);
 

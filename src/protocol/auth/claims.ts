@@ -2,7 +2,7 @@ import type { Limits } from "../../core/log/metadata.ts";
 import * as z from "../http/zod.ts";
 
 const limit = (min: number, description: string) =>
-  z.int().min(min).nullable().default(null).openapi({ description });
+  z.int().min(min).nullable().default(null).meta({ description });
 
 /** The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed. */
 export const limitsJson = z
@@ -14,7 +14,8 @@ export const limitsJson = z
     ),
     logs: limit(0, "Logs that exist."),
   })
-  .openapi("Limits", {
+  .meta({
+    ...z.named("Limits"),
     description: "A limit that is null or missing does not apply.",
     example: { appends_per_second: 100, bytes: 1_000_000_000, logs: null },
   });

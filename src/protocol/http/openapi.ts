@@ -6,13 +6,13 @@ export const problemOutput = z
   .object({
     type: z
       .string()
-      .openapi({ description: "Where the problem is documented.", example: "/problems/no-leader" }),
+      .meta({ description: "Where the problem is documented.", example: "/problems/no-leader" }),
     title: z.string(),
     status: z.int(),
     detail: z.string(),
   })
   .loose()
-  .openapi("Problem", { description: "RFC 9457; some types have more members." });
+  .meta({ ...z.named("Problem"), description: "RFC 9457; some types have more members." });
 
 export type ProblemOutput = z.infer<typeof problemOutput>;
 

@@ -18,7 +18,7 @@ export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER)
     .regex(/^(0|[1-9][0-9]*)$/, "must be a decimal integer")
     .transform(Number)
     .refine((value) => value >= min && value <= max, `must be from ${min} to ${max}`)
-    .openapi({ type: "integer", minimum: min, maximum: max });
+    .meta({ type: "integer", minimum: min, maximum: max });
 }
 
 /** A text that `parse` converts. If the result is null, the text is refused with `message`. */
@@ -38,7 +38,7 @@ export const logName = z
     logNamePattern,
     "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a letter or digit",
   )
-  .openapi({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
+  .meta({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
 
 /** The beginning of a log's name. */
 export const logPrefix = z
@@ -54,7 +54,7 @@ export const consumerName = z
     new RegExp(`^${segment}$`),
     "must be letters (a-z, A-Z), digits and ._~:-, beginning with a letter or digit",
   )
-  .openapi({ description: "The consumer's name.", example: "billing" });
+  .meta({ description: "The consumer's name.", example: "billing" });
 
 /** The name by which a writer fences a log. */
 export const fencingToken = z
@@ -69,7 +69,7 @@ export const leaseHolder = fencingToken;
 export const clusterName = z
   .string()
   .regex(clusterNamePattern, clusterNameRule)
-  .openapi({ description: "The cluster's name.", example: "main" });
+  .meta({ description: "The cluster's name.", example: "main" });
 
 /** The id of a shard: see `shardIdAt`. */
 export const shardId = z
@@ -78,7 +78,7 @@ export const shardId = z
 
 /** The shard of a request about nodes. */
 export const shardQuery = {
-  shard: shardId.default("0").openapi({
+  shard: shardId.default("0").meta({
     description: "Only for a cluster with several shards: the shard's id. The first shard is `0`.",
     example: "8",
   }),
@@ -100,7 +100,7 @@ export const TIMEOUT_MS = 10_000;
 
 /** The query parameters of every request to a cluster. */
 export const deadlineQuery = {
-  timeout_ms: naturalParameter(1, 60_000).default(TIMEOUT_MS).openapi({
+  timeout_ms: naturalParameter(1, 60_000).default(TIMEOUT_MS).meta({
     description:
       "How long the request may take, ms, retries on a change of leader included. A read's `wait` comes on top.",
     default: TIMEOUT_MS,
@@ -110,11 +110,11 @@ export const deadlineQuery = {
 /** The query parameters of every read. */
 export const consistencyQuery = {
   ...deadlineQuery,
-  consistency: z.enum(["linearizable", "local"]).default("linearizable").openapi({
+  consistency: z.enum(["linearizable", "local"]).default("linearizable").meta({
     description:
       "`linearizable`: everything acknowledged before the request is seen. `local`: the committed records that the nearest node has.",
   }),
-  min_index: naturalParameter().default(0).openapi({
+  min_index: naturalParameter().default(0).meta({
     description:
       "An append's `index`, or a `Timberline-Index`. A node that has not committed it yet reads as with `linearizable`.",
     default: 0,
@@ -132,7 +132,7 @@ export const producerId = z
 
 /** The headers that make an append, or a close, happen exactly once. */
 export const producerHeaders = {
-  "producer-id": producerId.optional().openapi({
+  "producer-id": producerId.optional().meta({
     description:
       "The producer's name. With `Producer-Epoch` and `Producer-Seq`, the request happens exactly once.",
   }),

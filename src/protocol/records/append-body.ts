@@ -35,7 +35,8 @@ export const batchInput = z
       .max(BATCH_RECORDS_MAX)
       .describe("They are appended in this order, all or none."),
   })
-  .openapi("BatchInput", {
+  .meta({
+    ...z.named("BatchInput"),
     example: { records: [{ json: { id: 1 } }, { data: "a text", headers: { source: "shop" } }] },
   });
 

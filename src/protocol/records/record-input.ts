@@ -23,7 +23,7 @@ const base64Pattern = /^[A-Za-z0-9+/]*={0,2}$/;
 /** The headers are not a `z.record`, which would drop the name `__proto__`. */
 const headers = z
   .custom<HeadersInput>(isHeaders, `must be an object of at most ${HEADERS_MAX} well-formed strings`)
-  .openapi({ type: "object", additionalProperties: { type: "string" }, maxProperties: HEADERS_MAX });
+  .meta({ type: "object", additionalProperties: { type: "string" }, maxProperties: HEADERS_MAX });
 
 /** A record in JSON. */
 export const recordInput = z
@@ -37,10 +37,11 @@ export const recordInput = z
       .unknown()
       .optional()
       .describe("Any JSON value. It is stored and returned as the text that was sent."),
-    base64: z.string().optional().openapi({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
+    base64: z.string().optional().meta({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
     headers: headers.optional().describe("Texts by name, which come back with the record."),
   })
-  .openapi("RecordInput", {
+  .meta({
+    ...z.named("RecordInput"),
     example: { json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });

@@ -28,7 +28,7 @@ export const appendOutput = z
       .optional()
       .describe("This append has created the log. A duplicate does not say so."),
   })
-  .openapi("Appended", { example: appendedExample });
+  .meta({ ...z.named("Appended"), example: appendedExample });
 
 export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
   const { start, end, tail, index, term, timestamp, duplicate, closed, created } = appended;
@@ -45,7 +45,8 @@ export const recordOutput = z
     json: z.unknown().optional().describe("Any JSON value, as the text that was sent."),
     base64: z.string().optional().describe("Bytes."),
   })
-  .openapi("Record", {
+  .meta({
+    ...z.named("Record"),
     example: { seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } },
     description: "Exactly one of `data`, `json` and `base64`.",
   });
@@ -57,7 +58,8 @@ export const snapshotOutput = z
     timestamp: z.int().describe("When it was stored, ms since the epoch."),
     ...recordOutput.pick({ data: true, json: true, base64: true }).shape,
   })
-  .openapi("Snapshot", {
+  .meta({
+    ...z.named("Snapshot"),
     example: { before: 2, timestamp: 1767225600000, json: { count: 2 } },
     description:
       "The state of an application at a position in its log. Exactly one of `data`, `json` and `base64`.",

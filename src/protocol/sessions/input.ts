@@ -16,7 +16,7 @@ import { READER_CREDIT, sessionLimits } from "./protocol.ts";
 const utf8 = new TextEncoder();
 
 const natural = z.int().min(0);
-const log = logName.openapi({ description: "The log's name." });
+const log = logName.meta({ description: "The log's name." });
 const readerId = natural.describe("The client's number for the reader.");
 
 const start = z
@@ -38,54 +38,54 @@ const append = z
     id: natural.describe("The client's number for the append."),
     log,
     records: z.array(recordInput).min(1).max(BATCH_RECORDS_MAX),
-    expected_seq: natural.optional().openapi({ description: "Append only if this is the log's tail." }),
+    expected_seq: natural.optional().meta({ description: "Append only if this is the log's tail." }),
     fencing_token: fencingToken.optional(),
     producer: z
       .strictObject({ id: producerId, epoch: natural, seq: natural })
       .optional()
-      .openapi({ description: "With a producer, the append happens exactly once." }),
+      .meta({ description: "With a producer, the append happens exactly once." }),
     close: z
       .boolean()
       .default(false)
-      .openapi({ description: "Close the log permanently with this batch.", default: false }),
+      .meta({ description: "Close the log permanently with this batch.", default: false }),
   })
-  .openapi("SessionAppend", { description: "An append, as over HTTP." });
+  .meta({ ...z.named("SessionAppend"), description: "An append, as over HTTP." });
 
 const follow = z
   .strictObject({
     kind: z.literal("follow"),
     reader: readerId,
     log,
-    from: start.default({ at: "tail" }).openapi({
+    from: start.default({ at: "tail" }).meta({
       description:
         "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
       default: "tail",
     }),
-    allow_missing: z.boolean().optional().openapi({
+    allow_missing: z.boolean().optional().meta({
       description: "Follows a log that does not exist yet as an empty one.",
       default: false,
     }),
-    credit: natural.max(sessionLimits.credit).default(READER_CREDIT).openapi({
+    credit: natural.max(sessionLimits.credit).default(READER_CREDIT).meta({
       description: "Bytes that may be sent.",
       default: READER_CREDIT,
     }),
   })
-  .openapi("SessionFollow", { description: "Follows a log." });
+  .meta({ ...z.named("SessionFollow"), description: "Follows a log." });
 
 const credit = z
   .strictObject({ kind: z.literal("credit"), reader: readerId, bytes: natural.min(1) })
-  .openapi("SessionCredit", { description: "Gives credit: `bytes` more bytes may be sent." });
+  .meta({ ...z.named("SessionCredit"), description: "Gives credit: `bytes` more bytes may be sent." });
 const unfollow = z
   .strictObject({ kind: z.literal("unfollow"), reader: readerId })
-  .openapi("SessionUnfollow", { description: "Ends a live reader." });
+  .meta({ ...z.named("SessionUnfollow"), description: "Ends a live reader." });
 const ping = z
   .strictObject({ kind: z.literal("ping") })
-  .openapi("SessionPing", { description: "Asks for a `pong`." });
+  .meta({ ...z.named("SessionPing"), description: "Asks for a `pong`." });
 
 /** A message of a client in a session. */
 export const clientMessage = z
   .discriminatedUnion("kind", [append, follow, credit, unfollow, ping])
-  .openapi("SessionClientMessage");
+  .meta(z.named("SessionClientMessage"));
 
 /** An append of a client. `batch` gives its records, and throws the problems of `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };

@@ -10,7 +10,7 @@ const max = z.int().min(1);
 
 /** A message with its name and its description in the OpenAPI document. */
 const message = <Shape extends z.ZodRawShape>(name: string, description: string, shape: Shape) =>
-  z.object(shape).openapi(name, { description });
+  z.object(shape).meta({ ...z.named(name), description });
 
 /** A message of a node in a session. */
 export const serverMessage = z
@@ -24,7 +24,8 @@ export const serverMessage = z
       credit_max: max.describe("Credit of all live readers together, bytes."),
     }),
 
-    appendOutput.extend({ kind: z.literal("appended"), id: appendId }).openapi("SessionAppended", {
+    appendOutput.extend({ kind: z.literal("appended"), id: appendId }).meta({
+      ...z.named("SessionAppended"),
       description: "The records of an append are committed.",
       example: { kind: "appended", id: 1, ...appendedExample },
     }),
@@ -86,6 +87,6 @@ export const serverMessage = z
 
     message("SessionPong", "The answer to a `ping`.", { kind: z.literal("pong") }),
   ])
-  .openapi("SessionServerMessage");
+  .meta(z.named("SessionServerMessage"));
 
 export type ServerMessage = z.infer<typeof serverMessage>;

@@ -80,17 +80,10 @@ const modules = [
   routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${cluster}/backup` }),
   routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${cluster}/restore` }),
   routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${cluster}/purge` }),
-  routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
-  routesIn(() => import("./service/root.ts"), "dashboard", { dashboardFile: "get /dashboard/{file}" }),
-  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
   routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
-  routesIn(() => import("./service/about.ts"), "problems", {
-    listProblems: "get /problems",
-    describeProblem: "get /problems/{name}",
-  }),
 ];
 
-/** The native HTTP API. The Durable Streams API adds its routes to this app. */
+/** The routes of the native HTTP API that the client uses. `createWholeApp` adds all others. */
 export function createApp(api: Api): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new ApiRouter() });
   const nativeRules = crossOrigin(app, nativeCors);
@@ -103,8 +96,6 @@ export function createApp(api: Api): LazyApp {
   app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
   app.use(settleAccount);
   for (const addTo of modules) addTo(app, api);
-  app.get("/openapi.json", async (c) => (await import("./service/about.ts")).serveDocument(c, app));
-  app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError(onError);
   return app;

@@ -60,7 +60,7 @@ const consumerInput = z
     ({ lease, holder }) => lease === undefined || holder === undefined,
     "takes lease or holder, not both",
   )
-  .openapi("ConsumerInput", { example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
+  .meta({ ...z.named("ConsumerInput"), example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
 
 /** The version of a consumer that a write expects. */
 const versionHeaders = z.object({
@@ -70,7 +70,7 @@ const versionHeaders = z.object({
     .transform((tag) => Number(tag.slice(1, -1)))
     .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
     .optional()
-    .openapi({ type: "string", description: "Only if this is its version (its `ETag`)." }),
+    .meta({ type: "string", description: "Only if this is its version (its `ETag`)." }),
   "if-none-match": z.literal("*").optional().describe("Only if there is no such consumer."),
 });
 
@@ -107,7 +107,7 @@ export const consumerOutput = z
       .nullable()
       .describe("The holder, and until when. A lease that is over is shown until the next write."),
   })
-  .openapi("Consumer", { example });
+  .meta({ ...z.named("Consumer"), example });
 
 type ConsumerOutput = z.infer<typeof consumerOutput>;
 
@@ -170,7 +170,7 @@ export const getConsumer = route({
 
 const consumersOutput = z
   .object({ consumers: z.array(consumerOutput), cursor: cursorOutput })
-  .openapi("Consumers", { example: { consumers: [example], cursor: null } });
+  .meta({ ...z.named("Consumers"), example: { consumers: [example], cursor: null } });
 
 /** `GET …/logs/{log}/consumers`. */
 export const listConsumers = route({
@@ -194,7 +194,7 @@ export const listConsumers = route({
 const deleteQuery = queryWith({
   holder: leaseHolder
     .optional()
-    .openapi({ description: "The holder of the lease, if there is one.", example: "worker-1" }),
+    .meta({ description: "The holder of the lease, if there is one.", example: "worker-1" }),
 });
 
 /** `DELETE …/logs/{log}/consumers/{consumer}`. */

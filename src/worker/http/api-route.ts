@@ -84,7 +84,7 @@ export function route<
   return (routes, api, endpoint) => {
     describe(routes, { ...endpoint, ...(!allows && { security: [] }), ...definition, query, responses });
     for (const [name, schema] of Object.entries(schemas))
-      routes.descriptions.push((document) => document.register(name, schema));
+      routes.descriptions.push(() => ({ type: "schema", schema: schema.meta(z.named(name)) }));
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
       const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
@@ -141,7 +141,7 @@ export const noWrite = [...noLog, "log-incomplete"] as const;
 
 /** Adds an operation to the document. */
 export function describe(routes: Routes, operation: Operation): void {
-  routes.descriptions.push((document) => document.registerPath(described(operation)));
+  routes.descriptions.push(() => ({ type: "route", route: described(operation) }));
 }
 
 function described(operation: Operation): RouteConfig {

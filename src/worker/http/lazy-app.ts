@@ -6,8 +6,8 @@ import { TrieRouter } from "hono/router/trie-router";
 import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "./request-context.ts";
 
-/** Adds something to the document of the API. */
-export type Description = (document: OpenAPIRegistry) => void;
+/** Makes a route or a schema for the document of the API. */
+export type Description = () => OpenAPIRegistry["definitions"][number];
 
 /** What a module adds to the app: handlers, and their descriptions for the document. */
 export class Routes {

@@ -26,7 +26,7 @@ export function queryOf(c: Context): Readonly<Record<string, string | undefined>
 
 /** The query parameter for a browser's `EventSource` or `WebSocket`, which can't send `Authorization`. */
 export const accessTokenQuery = {
-  [ACCESS_TOKEN]: z.string().optional().openapi({
+  [ACCESS_TOKEN]: z.string().optional().meta({
     description: "The token of a live reader that can't send a header. It must expire within an hour.",
   }),
 };
@@ -35,7 +35,7 @@ export const accessTokenQuery = {
 export const listQuery = (things: string, name: z.ZodType<string>) => ({
   limit: naturalParameter(1, 1_000)
     .default(100)
-    .openapi({ description: `The most ${things} in a page.`, default: 100 }),
+    .meta({ description: `The most ${things} in a page.`, default: 100 }),
   cursor: parsedText(
     (cursor) => name.safeParse(nameIn(cursor)).data ?? null,
     "is not a cursor of this server",

@@ -21,7 +21,7 @@ const fromParameter = z
     context.addIssue(start);
     return z.NEVER;
   })
-  .openapi({
+  .meta({
     type: "string",
     description:
       "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
@@ -33,35 +33,35 @@ export const readQuery = z
     consistency: z
       .enum(["linearizable", "local", "cached"])
       .optional()
-      .openapi({
+      .meta({
         description: `${consistencyQuery.consistency.description} \`cached\`: what was true at most two seconds ago; it reaches no node if other readers ask the same. The default is \`linearizable\`. A public log without a token allows only \`cached\`, which is then the default.`,
       }),
     ...accessTokenQuery,
-    from: fromParameter.default({ at: "earliest" }).openapi({ default: "earliest" }),
+    from: fromParameter.default({ at: "earliest" }).meta({ default: "earliest" }),
     until: naturalParameter()
       .optional()
       .describe("Where a page ends: it has no record at or after this sequence number."),
     limit: naturalParameter(1)
       .optional()
-      .openapi({
+      .meta({
         description: `The most records of a page: 1000 by default, 1 for raw bytes. More than ${PAGE_RECORDS_MAX} make a long read, which comes in one streamed answer.`,
       }),
-    max_bytes: naturalParameter(1, 4_194_304).optional().openapi({
+    max_bytes: naturalParameter(1, 4_194_304).optional().meta({
       description:
         "The most stored bytes of a page, in whole batches. A page always has at least one batch. Without a token, the default is also the most. Not for a long read.",
       default: PAGE_BYTES_DEFAULT,
     }),
-    wait: naturalParameter(0, 30_000).default(0).openapi({
+    wait: naturalParameter(0, 30_000).default(0).meta({
       description:
         "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000; without a token it is 16,000. Not for a WebSocket.",
       default: 0,
     }),
-    allow_missing: z.enum(["true", "false"]).optional().openapi({
+    allow_missing: z.enum(["true", "false"]).optional().meta({
       description:
         "Reads a log that does not exist yet as an empty one, so that a live reader or a long poll waits for its first record. A deleted log is still not found. It has no effect for an anonymous reader.",
       default: "false",
     }),
-    lastEventId: z.string().optional().openapi({
+    lastEventId: z.string().optional().meta({
       description:
         "For events: the same as `Last-Event-ID`, which wins if both are sent. Some replacements of `EventSource` send it.",
     }),

@@ -92,7 +92,7 @@ export function contentTypeOf(headers: Headers): string | null {
 
 /** The content of a body (§9): JSON of this schema, or bytes. */
 const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
-  "application/json": { schema: schema.openapi({ description: ofJson, example: [{ id: 1 }] }) },
+  "application/json": { schema: schema.meta({ description: ofJson, example: [{ id: 1 }] }) },
   "*/*": binary(ofBytes),
 });
 

@@ -15,7 +15,7 @@ import { endHeaders } from "./headers.ts";
 
 /** The path parameters of a route for one stream. */
 export const streamParams = z.object({
-  path: logName.openapi({
+  path: logName.meta({
     description: "The stream's path: a log's name. A slash in it is written / or %2F.",
     example: "orders/eu",
   }),

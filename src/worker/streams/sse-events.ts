@@ -19,7 +19,7 @@ export const controlOutput = z
     streamClosed: z.literal(true).optional(),
     upToDate: z.literal(true).optional(),
   })
-  .openapi("StreamControl");
+  .meta(z.named("StreamControl"));
 
 /** The pages of one stream as server-sent events (§5.8). */
 export class PageEvents {

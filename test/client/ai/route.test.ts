@@ -137,7 +137,9 @@ test.for<[string, (all: UIMessage[]) => object]>([
   ["its first and last message", (all) => ({ messages: all.toSpliced(1, all.length - 2) })],
 ])("a page that sends only %s keeps the history, and can edit it", async ([, bodyOf]) => {
   const { route, ask, answer, saved, prompts } = serve();
-  const prepareSendMessagesRequest = ({ messages }: { messages: UIMessage[] }) => ({ body: bodyOf(messages) });
+  const prepareSendMessagesRequest = ({ messages }: { messages: UIMessage[] }) => ({
+    body: bodyOf(messages),
+  });
   const tab = await loadTab(route, "1", {}, { prepareSendMessagesRequest });
   for (const text of "abc") await ask(tab, text);
   expect(textsOf(prompts.at(-1))).toEqual([..."aAbBc"]);

@@ -5,7 +5,12 @@ import { type ChatRoute, resumableTransport } from "../../../src/client/ai/index
 export type Tab = Awaited<ReturnType<typeof loadTab>>;
 
 /** A page of the user `ann` that has loaded its messages, and has not resumed yet. It has the SDK's real `Chat`. */
-export async function loadTab(route: ChatRoute<UIMessage>, id: string, init: ChatInit<UIMessage> = {}, options: HttpChatTransportInitOptions<UIMessage> = {}) {
+export async function loadTab(
+  route: ChatRoute<UIMessage>,
+  id: string,
+  init: ChatInit<UIMessage> = {},
+  options: HttpChatTransportInitOptions<UIMessage> = {},
+) {
   const messages = await route.messages("ann", id);
   /** The types of the chunks that have arrived. */
   const received: string[] = [];
@@ -22,7 +27,10 @@ export async function loadTab(route: ChatRoute<UIMessage>, id: string, init: Cha
     }
   }
   const transport = resumableTransport(Watched, {
-    ...options, api: `http://app.test/chat?id=${id}`, messages, headers: { User: "ann" },
+    ...options,
+    api: `http://app.test/chat?id=${id}`,
+    messages,
+    headers: { User: "ann" },
     fetch: (url: string | URL | Request, sent?: RequestInit) => route.fetch(new Request(url, sent)),
   });
   return Object.assign(new Chat({ id, messages, transport, ...init }), { server: transport, received });

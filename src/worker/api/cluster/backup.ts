@@ -18,12 +18,12 @@ import { shardWith } from "./survivors.ts";
 const backupType = "application/vnd.timberline.backup";
 
 const backupQuery = queryWith({
-  after: naturalParameter().default(0).openapi({
+  after: naturalParameter().default(0).meta({
     description: "Continues a backup that was cut off. Give the last index of its last whole section.",
     default: 0,
   }),
   ...shardQuery,
-  salvage: z.enum(["true", "false"]).default("false").openapi({
+  salvage: z.enum(["true", "false"]).default("false").meta({
     description:
       "If the shard has no leader, read the surviving node with the newest log, up to its last index. That may lack acknowledged records, and have unacknowledged ones. Nothing is written.",
   }),

@@ -42,7 +42,7 @@ export const configurationOutput = z
       .optional()
       .describe("Only if a leader has ever replaced a member by itself: the last such replacement."),
   })
-  .openapi("Configuration", { example: configurationExample });
+  .meta({ ...z.named("Configuration"), example: configurationExample });
 
 type ConfigurationOutput = z.infer<typeof configurationOutput>;
 

@@ -23,14 +23,14 @@ const asksMax = 3;
 
 const leaderInput = z
   .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
-  .openapi("LeaderInput", { example: { node: 2 } });
+  .meta({ ...z.named("LeaderInput"), example: { node: 2 } });
 
 export const leaderOutput = z
   .object({
     leader: z.int().describe("The member that leads."),
     term: z.int().describe("Its term."),
   })
-  .openapi("Leader", { example: { leader: 2, term: 2 } });
+  .meta({ ...z.named("Leader"), example: { leader: 2, term: 2 } });
 
 /** `POST /v1/cluster/leader`: hands leadership to a member (thesis §3.10). */
 export const transferLeadership = route({

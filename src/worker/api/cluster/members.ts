@@ -34,14 +34,15 @@ const membersInput = z
       ),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
-  .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
+  .meta({ ...z.named("MembersInput"), example: { add: [{ region: "eeur" }], remove: [1] } });
 
 export const membersOutput = z
   .object({
     configuration: configurationOutput,
     added: z.array(z.int()).describe("The numbers of the new nodes, in the order of the request."),
   })
-  .openapi("Members", {
+  .meta({
+    ...z.named("Members"),
     example: {
       configuration: { ...configurationExample, index: 12, state: "learning", learners: [4], leaving: [1] },
       added: [4],

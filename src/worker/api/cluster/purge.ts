@@ -9,7 +9,7 @@ import { json, route } from "../../http/api-route.ts";
 
 const purgeInput = z
   .strictObject({ name: clusterName })
-  .openapi("PurgeInput", { example: { name: "before-the-restore" } });
+  .meta({ ...z.named("PurgeInput"), example: { name: "before-the-restore" } });
 
 export const purgeOutput = z
   .object({
@@ -17,7 +17,8 @@ export const purgeOutput = z
     nodes: z.int().describe("How many nodes were erased."),
     segments: z.int().describe("How many objects were deleted from the archive."),
   })
-  .openapi("Purged", {
+  .meta({
+    ...z.named("Purged"),
     description: "What this request has erased.",
     example: { shards: ["0", "8"], nodes: 6, segments: 120 },
   });

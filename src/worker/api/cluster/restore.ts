@@ -24,7 +24,7 @@ import { isBatch, natural, seq, time, unpacked } from "./restore-values.ts";
 
 const partlyDone = z
   .object({ done: z.int().describe("How many of the first steps are done. At least one is.") })
-  .openapi("RestoreProgress", { example: { done: 120 } });
+  .meta({ ...z.named("RestoreProgress"), example: { done: 120 } });
 
 /** `POST /v1/cluster/restore`. */
 export const restoreLogs = route({

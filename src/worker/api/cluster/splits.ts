@@ -11,7 +11,7 @@ import { reachShard } from "./cluster-status.ts";
 
 export const splitOutput = z
   .object({ into: z.string().describe("The id of the new shard.") })
-  .openapi("Split", { example: { into: "8" } });
+  .meta({ ...z.named("Split"), example: { into: "8" } });
 
 /** `POST /v1/cluster/shards/{shard}/splits` (decision 25). */
 export const splitShard = route({
@@ -20,7 +20,7 @@ export const splitShard = route({
     "Moves half of the shard's logs to a new shard, with a leader of its own. Requests go on meanwhile. A cluster with one shard has only the shard `0`. Shards never join again.",
   allows: "admin",
   problems: ["shard-not-found", "split-refused"],
-  params: z.object({ shard: shardId.openapi({ example: "0" }) }),
+  params: z.object({ shard: shardId.meta({ example: "0" }) }),
   responses: {
     202: json("The split is planned. It goes on by itself, and shows in the status.", splitOutput),
   },
@@ -36,7 +36,7 @@ export const cancelSplit = route({
   description: "Only while the new shard copies.",
   allows: "admin",
   problems: ["shard-not-found", "split-refused"],
-  params: z.object({ shard: shardId.openapi({ example: "0" }), into: shardId.openapi({ example: "8" }) }),
+  params: z.object({ shard: shardId.meta({ example: "0" }), into: shardId.meta({ example: "8" }) }),
   responses: {
     204: { description: "It is cancelled, and the shard keeps all its logs." },
   },

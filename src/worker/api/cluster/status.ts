@@ -273,7 +273,8 @@ const memberOutput = z
     error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
     ...factSchemas,
   })
-  .openapi("Member", {
+  .meta({
+    ...z.named("Member"),
     description: "A member, as it and the leader report it. What is not known is left out.",
   });
 
@@ -299,7 +300,7 @@ const shardOutput = z
       .describe("The newest known configuration; null if no node can be reached."),
     members: z.array(memberOutput).describe("Its members, with only the facts that can show trouble."),
   })
-  .openapi("ShardSummary");
+  .meta(z.named("ShardSummary"));
 
 type ShardOutput = z.infer<typeof shardOutput>;
 
@@ -345,7 +346,8 @@ export const statusOutput = z
       .optional()
       .describe("Only if there are handlers: how far each is, in the shards that this status covers."),
   })
-  .openapi("ClusterStatus", {
+  .meta({
+    ...z.named("ClusterStatus"),
     example: {
       name: "main",
       leader: 1,
@@ -368,7 +370,7 @@ export const clusterStatus = route({
   allows: "read",
   problems: ["cluster-not-found", "shard-not-found"],
   query: queryWith({
-    shard: shardQuery.shard.unwrap().optional().openapi({
+    shard: shardQuery.shard.unwrap().optional().meta({
       description:
         "Only for a cluster with several shards: show only the shard with this id. Without it, the status shows the first shard, and a summary of each shard.",
       example: "8",

@@ -30,7 +30,7 @@ const pageMax = 20;
 const activityMs = 2_000;
 
 const tenantParams = z.object({
-  prefix: logPrefix.openapi({
+  prefix: logPrefix.meta({
     description: "The prefix of its tokens; a slash in it is written %2F.",
     example: "acme:",
   }),
@@ -66,13 +66,13 @@ const tenantOutput = z
         "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, or if the token is not for all logs.",
       ),
   })
-  .openapi("Tenant", { example });
+  .meta({ ...z.named("Tenant"), example });
 
 type TenantOutput = z.infer<typeof tenantOutput>;
 
 const tenantsOutput = z
   .object({ tenants: z.array(tenantOutput), cursor: cursorOutput })
-  .openapi("Tenants", { example: { tenants: [example], cursor: null } });
+  .meta({ ...z.named("Tenants"), example: { tenants: [example], cursor: null } });
 
 /** `GET /v1/cluster/tenants`. */
 export const listTenants = route({

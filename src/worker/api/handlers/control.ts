@@ -53,7 +53,7 @@ export const resumeHandler = switchRoute(
 
 /** Which records a replay repeats. `natural` is the type of a number in a query, or in a body. */
 const rangeFields = (natural: z.ZodType<number>) => ({
-  log: logName.optional().openapi({
+  log: logName.optional().meta({
     description: "Only this log. It may also move forward, to skip records. Without it, logs only move back.",
   }),
   seq: natural.optional().describe("Only with `log`: begin at this sequence number."),
@@ -77,7 +77,7 @@ const replayInput = z
     emit: z.boolean().optional().describe("Whether the repeated records emit again. By default they don't."),
   })
   .refine(isRange, rangeRule)
-  .openapi("Replay", { example: { log: "orders", seq: 0 } });
+  .meta({ ...z.named("Replay"), example: { log: "orders", seq: 0 } });
 
 /** `POST /v1/handlers/{handler}/replay`. */
 export const replayHandler = route({
@@ -105,7 +105,7 @@ const countOutput = z
     records: z.int().min(0).describe("How many records would be repeated in the logs of this page."),
     cursor: cursorOutput,
   })
-  .openapi("ReplayCount", { example: { records: 600, cursor: null } });
+  .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
 
 /** Where a count goes on: a shard's first slot, and the last log that was counted there, if any. */
 const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
@@ -160,7 +160,7 @@ async function countPage(
 
 const deletionOutput = z
   .object({ done: z.boolean().describe("False: some state is left. Send the request again.") })
-  .openapi("HandlerDeletion", { example: { done: true } });
+  .meta({ ...z.named("HandlerDeletion"), example: { done: true } });
 
 /** `DELETE /v1/handlers/{handler}`. */
 export const deleteHandler = route({

@@ -25,7 +25,7 @@ const pageMax = 100;
 const readMax = 400;
 
 const selectionFields = {
-  log: logName.optional().openapi({ description: "Only the letters of this log." }),
+  log: logName.optional().meta({ description: "Only the letters of this log." }),
   cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \d+$/)).cursor,
 };
 
@@ -35,7 +35,7 @@ const selectionInput = z
     seq: z.int().min(0).optional().describe("Only with `log`: only the letter of this record."),
   })
   .refine(({ log, seq }) => seq === undefined || log !== undefined, { path: ["seq"], message: "needs log" })
-  .openapi("DeadLetterSelection", { example: { log: "orders" } });
+  .meta({ ...z.named("DeadLetterSelection"), example: { log: "orders" } });
 
 interface LetterPage {
   readonly letters: readonly Letter[];
@@ -108,11 +108,11 @@ export const letterOutput = z
     failed_at: z.int().describe("The last failure, ms since the epoch."),
     record: recordOutput.or(z.null()).describe("A copy of the record. Null: it was gone, or is over 8 KiB."),
   })
-  .openapi("DeadLetter", { example });
+  .meta({ ...z.named("DeadLetter"), example });
 
 const lettersOutput = z
   .object({ dead_letters: z.array(letterOutput), cursor: cursorOutput })
-  .openapi("DeadLetters", { example: { dead_letters: [example], cursor: null } });
+  .meta({ ...z.named("DeadLetters"), example: { dead_letters: [example], cursor: null } });
 
 /** The record is never parsed, so that its JSON keeps its bytes. */
 function letterJson({ log, seq, count, error, attempts, failedAt, timestamp, record }: Letter): string {
@@ -135,7 +135,7 @@ export const listDeadLetters = route({
     ...selectionFields,
     limit: naturalParameter(1, pageMax)
       .default(pageMax)
-      .openapi({ description: "The most letters in a page.", default: pageMax }),
+      .meta({ description: "The most letters in a page.", default: pageMax }),
   }),
   responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
   async handle({ c, params: { handler }, query, context }) {
@@ -147,7 +147,7 @@ export const listDeadLetters = route({
 
 const selectedOutput = z
   .object({ count: z.int().min(0).describe("How many letters this page had."), cursor: cursorOutput })
-  .openapi("DeadLetterCount", { example: { count: 1, cursor: null } });
+  .meta({ ...z.named("DeadLetterCount"), example: { count: 1, cursor: null } });
 
 const selectionRoute = (kind: "redrive" | "dismiss", summary: string, description: string) =>
   route({

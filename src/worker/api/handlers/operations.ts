@@ -16,7 +16,7 @@ export const handlerParams = z.object({
       /^[A-Za-z0-9][\w.-]{0,63}$/,
       "must be up to 64 letters, digits and ._-, beginning with a letter or digit",
     )
-    .openapi({ description: "The name in the handler's declaration.", example: "invoicing" }),
+    .meta({ description: "The name in the handler's declaration.", example: "invoicing" }),
 });
 
 export const handlerNotFound = (handler: string): Problem =>

@@ -20,7 +20,7 @@ const errorOutput = z
     attempts: z.int().min(0).describe("The failures that count against the record."),
     retry_at: z.int().nullable().describe("The next attempt, ms since the epoch. Null: the log has stopped."),
   })
-  .openapi("HandlerError");
+  .meta(z.named("HandlerError"));
 
 const progressFields = {
   lag: z.int().min(0).describe("How many records are not handled yet."),
@@ -40,7 +40,7 @@ const logOutput = z
     position: z.int().min(0).describe("The next record that the handler gets."),
     ...progressFields,
   })
-  .openapi("HandlerLog");
+  .meta(z.named("HandlerLog"));
 
 const summaryFields = {
   name: z.string().describe("The name in its declaration."),
@@ -57,7 +57,7 @@ const summaryFields = {
     .describe("False: the numbers may be too low. A shard has no leader, or has not counted all its logs."),
 };
 
-export const handlerSummary = z.object(summaryFields).openapi("HandlerSummary");
+export const handlerSummary = z.object(summaryFields).meta(z.named("HandlerSummary"));
 
 const example = {
   name: "invoicing",
@@ -80,7 +80,7 @@ export const handlerOutput = z
     ...summaryFields,
     logs: z.array(logOutput).describe(`Up to ${listedMax} of the logs that have work, the worst first.`),
   })
-  .openapi("Handler", { example });
+  .meta({ ...z.named("Handler"), example });
 
 export type HandlerOutput = z.infer<typeof handlerOutput>;
 
@@ -148,7 +148,7 @@ const reportsOf = (ctx: RequestContext) => statusOfCluster(withGrace(ctx));
 
 const handlersOutput = z
   .object({ handlers: z.array(handlerOutput) })
-  .openapi("Handlers", { example: { handlers: [example] } });
+  .meta({ ...z.named("Handlers"), example: { handlers: [example] } });
 
 /** `GET /v1/handlers`. */
 export const listHandlers = route({

@@ -19,11 +19,11 @@ import { readBody } from "../../http/body.ts";
 import { purge } from "../../reading/page-cache.ts";
 
 const putQuery = queryWith({
-  before: naturalParameter().openapi({
+  before: naturalParameter().meta({
     description: "The body is the state that the records before this one result in.",
     example: 1,
   }),
-  trim: z.enum(["true", "false"]).default("false").openapi({
+  trim: z.enum(["true", "false"]).default("false").meta({
     description: "Then drop the records before `before`. That can't be undone.",
     default: "false",
   }),
@@ -34,7 +34,7 @@ const savedOutput = z
     before: z.int().min(0).describe("The position of the log's snapshot now."),
     stored: z.boolean().describe("False: the log had a snapshot at this position or later, and keeps it."),
   })
-  .openapi("SnapshotSaved", { example: { before: 1, stored: true } });
+  .meta({ ...z.named("SnapshotSaved"), example: { before: 1, stored: true } });
 
 /** `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the records before it. */
 export const putSnapshot = route({
@@ -96,7 +96,8 @@ const foundOutput = z
         "The `offset` from which a reader of Durable Streams gets the records that are not in the snapshot.",
       ),
   })
-  .openapi("SnapshotFound", {
+  .meta({
+    ...z.named("SnapshotFound"),
     example: {
       snapshot: { before: 1, timestamp: 1767225600000, json: { count: 1 } },
       streamOffset: formatOffset(1),

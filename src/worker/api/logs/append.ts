@@ -26,8 +26,8 @@ const appendQuery = queryWith({
   close: z
     .enum(["true", "false"])
     .default("false")
-    .openapi({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
-  create: z.enum(["true", "false", "untyped"]).default("true").openapi({
+    .meta({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
+  create: z.enum(["true", "false", "untyped"]).default("true").meta({
     description:
       "Whether this append may create the log. With `untyped`, a new log gets no media type, so it takes records of all forms.",
     default: "true",
@@ -41,7 +41,7 @@ const appendHeaders = z.object({
     .transform((token) => Number(token.slice(1, -1)))
     .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
     .optional()
-    .openapi({ type: "string", description: "The same condition as `expected_seq`: the log's `ETag`." }),
+    .meta({ type: "string", description: "The same condition as `expected_seq`: the log's `ETag`." }),
   ...producerHeaders,
 });
 
@@ -87,7 +87,7 @@ export const appendRecords = route({
     required: true,
     content: {
       [mediaTypes.json]: { schema: batchInput },
-      [mediaTypes.ndjson]: { schema: recordInput.openapi({ description: "One record in each line." }) },
+      [mediaTypes.ndjson]: { schema: recordInput.meta({ description: "One record in each line." }) },
       [mediaTypes.framed]: binary(
         "For each record its length (4 bytes, big-endian) and its bytes: the fastest way to append many.",
       ),

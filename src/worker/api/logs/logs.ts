@@ -134,7 +134,7 @@ const stepsMax = 10;
 
 const logsQuery = z.strictObject({
   ...consistencyQuery,
-  prefix: logPrefix.default("").openapi({
+  prefix: logPrefix.default("").meta({
     description: "Only logs whose name begins with this. By default, all logs that the token allows.",
   }),
   contains: z
@@ -155,7 +155,7 @@ const logsOutput = z
       .nullable()
       .describe("Asks for the next page; null on the last one. An earlier page may have few logs, or none."),
   })
-  .openapi("Logs", { example: { logs: [logExample], prefix: "", cursor: null } });
+  .meta({ ...z.named("Logs"), example: { logs: [logExample], prefix: "", cursor: null } });
 
 /** `GET …/logs`. */
 export const listLogs = route({
@@ -255,7 +255,8 @@ export const changedOutput = z
       .boolean()
       .describe("The producer had closed the log already, or an earlier fence had set this token."),
   })
-  .openapi("LogChanged", {
+  .meta({
+    ...z.named("LogChanged"),
     example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
   });
 
@@ -263,7 +264,7 @@ const changed = { 200: json("The log has this state.", changedOutput) };
 
 const trimInput = z
   .strictObject({ before: z.int().min(0).describe("Records before this sequence number are dropped.") })
-  .openapi("TrimInput", { example: { before: 1 } });
+  .meta({ ...z.named("TrimInput"), example: { before: 1 } });
 
 /** `POST …/logs/{log}/trim`. */
 export const trimLog = route({
@@ -291,7 +292,7 @@ const fenceInput = z
       .optional()
       .describe("Only if this is the token in force; null: only if there is none."),
   })
-  .openapi("FenceInput", { example: { token: "writer-2" } });
+  .meta({ ...z.named("FenceInput"), example: { token: "writer-2" } });
 
 /** `POST …/logs/{log}/fence`. */
 export const fenceLog = route({

@@ -16,7 +16,7 @@ import type { AppEnv } from "../../http/request-context.ts";
 import { openSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
 import { messageDocs } from "./follow.ts";
 
-const sessionLog = logName.optional().openapi({
+const sessionLog = logName.optional().meta({
   description:
     "A log that the session is for; it need not exist. In a cluster with several shards, the session reaches only the logs of this log's shard, or without it those of the first shard.",
 });

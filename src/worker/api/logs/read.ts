@@ -51,7 +51,8 @@ const pageOutput = z
     complete: z.boolean().describe("False if a limit cut the page."),
     closed: z.boolean().describe("The log is closed, and ends here: nothing follows `next`."),
   })
-  .openapi("Page", {
+  .meta({
+    ...z.named("Page"),
     example: {
       records: [{ seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } }],
       next: 1,
@@ -80,7 +81,7 @@ export const readRecords = route({
       headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
       content: {
         [mediaTypes.json]: { schema: pageOutput },
-        [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
+        [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record in each line." }) },
         [mediaTypes.raw]: binary("The bytes of one record."),
         [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
         [mediaTypes.events]: {

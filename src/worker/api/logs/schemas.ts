@@ -23,14 +23,14 @@ const retention = z
     bytes: bound.describe("The stored bytes that are kept, at least."),
     records: bound.describe("The number of records that are kept."),
   })
-  .openapi("Retention", { description: settingsTable.retention.help });
+  .meta({ ...z.named("Retention"), description: settingsTable.retention.help });
 
 const archive = z
   .strictObject({
     after_bytes: bound.describe("The newest records stay, up to this number of stored bytes."),
     after_age_ms: bound.describe("Older records move, ms."),
   })
-  .openapi("ArchiveRule", { description: settingsTable.archive.help });
+  .meta({ ...z.named("ArchiveRule"), description: settingsTable.archive.help });
 
 /** RFC 9110 §8.3.1, without parameters. */
 const mediaType = z
@@ -38,7 +38,7 @@ const mediaType = z
   .max(MEDIA_TYPE_LENGTH_MAX)
   .regex(mediaTypePattern, "must be a media type without parameters")
   .transform((type) => type.toLowerCase())
-  .openapi({ type: "string", example: "application/json" });
+  .meta({ type: "string", example: "application/json" });
 
 /** What a request can give for each type of setting. */
 export const settingInputs: Record<Setting["type"], z.ZodType> = {
@@ -63,7 +63,7 @@ const shapeOf = (schemaOf: (setting: Setting) => z.ZodType) =>
 const settingsInput = shapeOf(({ type, help, isChangeable }) =>
   settingInputs[type]
     .optional()
-    .openapi({ description: isChangeable ? `${help} Also set if the log exists already.` : help }),
+    .meta({ description: isChangeable ? `${help} Also set if the log exists already.` : help }),
 );
 
 const settingsOutput = shapeOf(({ type, help, default: unset }) => {
@@ -71,7 +71,7 @@ const settingsOutput = shapeOf(({ type, help, default: unset }) => {
   const schema = { ...settingInputs, seconds: z.int(), time: z.int(), mediaType: z.string() }[type];
   return unset === null
     ? schema.nullable().describe(`${help} Null: not set.`)
-    : schema.openapi({ description: help });
+    : schema.meta({ description: help });
 });
 
 export const logExample: object = logOf({
@@ -114,11 +114,11 @@ export const logOutput = z
       .optional()
       .describe("Only a log that was restored or imported has this."),
   })
-  .openapi("Log", { example: logExample });
+  .meta({ ...z.named("Log"), example: logExample });
 
 export const createdOutput = z
   .object({ ...logOutput.shape, created: z.boolean().describe("False: the log existed already.") })
-  .openapi("LogCreated", { example: { ...logExample, tail: 0, bytes: 0, created: true } });
+  .meta({ ...z.named("LogCreated"), example: { ...logExample, tail: 0, bytes: 0, created: true } });
 
 export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
   const { name, tail, bytes, timestamp, state } = log;
@@ -145,7 +145,7 @@ export const logInput = z
     ...(settingsInput as { [Key in keyof Shape]: z.ZodOptional<Shape[Key]> }),
     fork: z
       .strictObject({
-        source: logName.openapi({
+        source: logName.meta({
           description: "A log of the same cluster. The token must allow `read` on it.",
         }),
         until: natural
@@ -155,6 +155,6 @@ export const logInput = z
       .optional()
       .describe("The log begins with the records of another log, which are not copied."),
   })
-  .openapi("LogInput", { example: { retention: { age_ms: 604800000 } } });
+  .meta({ ...z.named("LogInput"), example: { retention: { age_ms: 604800000 } } });
 
 export type LogInput = z.infer<typeof logInput>;

@@ -1,8 +1,5 @@
-import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
-import type { Context } from "hono";
 import { reachedByMajority } from "../../../core/raft/progress.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
-import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { Problem, problemType } from "../../../protocol/http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../../protocol/http/problem-table.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -10,8 +7,6 @@ import { prefixOf } from "../../../protocol/platform/env.ts";
 import type { Api } from "../../../routing/context.ts";
 import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { json, route } from "../../http/api-route.ts";
-import type { Description, LazyApp } from "../../http/lazy-app.ts";
-import type { AppEnv } from "../../http/request-context.ts";
 import { statusOfCluster } from "../cluster/cluster-status.ts";
 
 /** The version of package.json. A test compares them. */
@@ -22,12 +17,14 @@ const readyTimeoutMs = 2_000;
 /** How long `/readyz` repeats an answer without asking the nodes, ms. Anyone may call it. */
 const keptMs = { ready: 1_000, notReady: 100 };
 
-const healthOutput = z.object({ status: z.string() }).openapi("Health", { example: { status: "ready" } });
+const healthOutput = z
+  .object({ status: z.string() })
+  .meta({ ...z.named("Health"), example: { status: "ready" } });
 
 const running = { status: "ok", name: "timberline", version };
 const runningOutput = z
   .object({ status: z.string(), name: z.string(), version: z.string() })
-  .openapi("Running", { example: running });
+  .meta({ ...z.named("Running"), example: running });
 
 /** `GET /healthz`. */
 export const healthz = route({
@@ -74,45 +71,9 @@ function hasLeader({ leader, configuration, found }: ShardStatus): boolean {
   return reachedByMajority(configuration, (id) => Number(follows(id))) === 1;
 }
 
-const documentConfig = {
-  openapi: "3.1.0",
-  info: {
-    title: "Timberline",
-    version,
-    description: "A replicated log on the edge.",
-    license: { name: "MIT", url: "https://spdx.org/licenses/MIT.html" },
-  },
-  security: [{ bearer: [] }],
-};
-
-/** The document of each app is made once, because that takes long. It lacks its first brace. */
-const documents = new WeakMap<LazyApp, string>();
-
-/** `GET /openapi.json`, made from the schemas that validate the requests. */
-export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
-  const document = documents.get(app) ?? documentOf(await app.descriptions()).slice(1);
-  documents.set(app, document);
-  const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
-  return c.body(constantBody(document, `{"servers":${servers},`), 200, {
-    "Content-Type": "application/json",
-  });
-}
-
-function documentOf(descriptions: readonly Description[]): string {
-  const registry = new OpenAPIRegistry();
-  registry.registerComponent("securitySchemes", "bearer", {
-    type: "http",
-    scheme: "bearer",
-    description:
-      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions` and `prefix`.",
-  });
-  for (const describe of descriptions) describe(registry);
-  return JSON.stringify(new OpenApiGeneratorV31(registry.definitions).generateDocument(documentConfig));
-}
-
 const kindOutput = z
   .object({ type: z.string(), status: z.int(), title: z.string(), description: z.string() })
-  .openapi("ProblemKind");
+  .meta(z.named("ProblemKind"));
 
 /** `GET /problems`. */
 export const listProblems = route({
@@ -128,7 +89,7 @@ export const listProblems = route({
 /** `GET /problems/{name}`: the meaning of a problem's `type`. */
 export const describeProblem = route({
   summary: "The meaning of a problem",
-  params: z.object({ name: z.string().openapi({ example: "no-leader" }) }),
+  params: z.object({ name: z.string().meta({ example: "no-leader" }) }),
   responses: { 200: json("The problem.", kindOutput) },
   handle({ c, params: { name } }) {
     if (!isProblemName(name)) throw new Problem("route-not-found", "There is no such problem.");

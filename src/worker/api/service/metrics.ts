@@ -24,11 +24,11 @@ const names = (name: z.ZodString, description: string, example: string) =>
     .transform((text) => text.split(","))
     .pipe(z.array(name).max(10))
     .default([])
-    .openapi({ type: "string", description, example });
+    .meta({ type: "string", description, example });
 
 const metricsQuery = z.strictObject({
   // Prometheus gives up after ten seconds by default, and then it would have no metrics at all.
-  timeout_ms: naturalParameter(1, 60_000).default(5_000).openapi({
+  timeout_ms: naturalParameter(1, 60_000).default(5_000).meta({
     description: "How long to wait for members that do not answer, ms.",
     default: 5_000,
   }),

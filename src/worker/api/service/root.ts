@@ -17,7 +17,9 @@ const links = {
   "/readyz": "whether a leader serves",
 };
 
-const rootOutput = z.object({ name: z.string(), links: z.record(z.string(), z.string()) }).openapi("Root");
+const rootOutput = z
+  .object({ name: z.string(), links: z.record(z.string(), z.string()) })
+  .meta(z.named("Root"));
 
 /** The frame that `src/dashboard/` fills. Without scripts it shows the links. */
 const frameOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>

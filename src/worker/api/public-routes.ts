@@ -1,0 +1,23 @@
+import type { Api } from "../../routing/context.ts";
+import { type LazyApp, routesIn } from "../http/lazy-app.ts";
+
+/** The routes, in the order of the document. */
+const modules = [
+  routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
+  routesIn(() => import("./service/root.ts"), "dashboard", { dashboardFile: "get /dashboard/{file}" }),
+  routesIn(() => import("./service/about.ts"), "health", { healthz: "get /healthz", readyz: "get /readyz" }),
+  routesIn(() => import("./service/about.ts"), "problems", {
+    listProblems: "get /problems",
+    describeProblem: "get /problems/{name}",
+  }),
+];
+
+/**
+ * Adds the native routes that only callers outside of the Worker use: the dashboard, the probes, the OpenAPI
+ * document and MCP. They have a file of their own, so that a Worker with only `client` does not contain them.
+ */
+export function publicRoutes(app: LazyApp, api: Api): void {
+  for (const addTo of modules) addTo(app, api);
+  app.get("/openapi.json", async (c) => (await import("./service/document.ts")).serveDocument(c, app));
+  app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
+}

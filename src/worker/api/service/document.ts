@@ -1,0 +1,43 @@
+import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-openapi";
+import type { Context } from "hono";
+import { constantBody } from "../../../protocol/http/constant-body.ts";
+import { prefixOf } from "../../../protocol/platform/env.ts";
+import type { Description, LazyApp } from "../../http/lazy-app.ts";
+import type { AppEnv } from "../../http/request-context.ts";
+import { version } from "./about.ts";
+
+const documentConfig = {
+  openapi: "3.1.0",
+  info: {
+    title: "Timberline",
+    version,
+    description: "A replicated log on the edge.",
+    license: { name: "MIT", url: "https://spdx.org/licenses/MIT.html" },
+  },
+  security: [{ bearer: [] }],
+};
+
+/** The document of each app is made once, because that takes long. It lacks its first brace. */
+const documents = new WeakMap<LazyApp, string>();
+
+/** `GET /openapi.json`, made from the schemas that validate the requests. */
+export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<Response> {
+  const document = documents.get(app) ?? documentOf(await app.descriptions()).slice(1);
+  documents.set(app, document);
+  const servers = JSON.stringify([{ url: prefixOf(c.env) || "/" }]);
+  return c.body(constantBody(document, `{"servers":${servers},`), 200, {
+    "Content-Type": "application/json",
+  });
+}
+
+function documentOf(descriptions: readonly Description[]): string {
+  const registry = new OpenAPIRegistry();
+  registry.registerComponent("securitySchemes", "bearer", {
+    type: "http",
+    scheme: "bearer",
+    description:
+      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions` and `prefix`.",
+  });
+  const definitions = [...registry.definitions, ...descriptions.map((describe) => describe())];
+  return JSON.stringify(new OpenApiGeneratorV31(definitions).generateDocument(documentConfig));
+}
