@@ -3,7 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
-import { mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
+import type { Api } from "../../../src/routing/context.ts";
+import { createApp } from "../../../src/worker/api/app.ts";
+import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
 import { Harness, type Vars } from "./harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -217,4 +219,13 @@ describe("a base path", () => {
   test.each(["log", "/log/*", "https://site.test/log"])("%s is refused", (basePath) => {
     expect(() => mounted(inner, { basePath })).toThrow("basePath must be a path");
   });
+});
+
+test("the app behind the Worker's own client has each route that a client can ask for", () => {
+  const routesOf = (create: typeof createApp) =>
+    create({} as Api)
+      .routes.filter(({ path }) => /^\/(metrics|v1\/(?!stream\/))/.test(path))
+      .map(({ method, path }) => `${method} ${path}`);
+  expect(routesOf(createApp)).toContain("GET /metrics");
+  expect(routesOf(createApp)).toEqual(routesOf(createWholeApp));
 });

@@ -28,7 +28,7 @@ const exportedRecord = recordOutput
       .optional()
       .describe("The producer, and its batch that the record belongs to."),
   })
-  .meta({ ...z.named("ExportedRecord"), description: "One record in each line." });
+  .meta({ ...recordOutput.meta(), ...z.named("ExportedRecord"), description: "One record in each line." });
 
 /** `GET …/logs/{log}/export`. */
 export const exportRecords = route({

@@ -62,8 +62,8 @@ const shapeOf = (schemaOf: (setting: Setting) => z.ZodType) =>
 
 const settingsInput = shapeOf(({ type, help, isChangeable }) =>
   settingInputs[type]
-    .optional()
-    .meta({ description: isChangeable ? `${help} Also set if the log exists already.` : help }),
+    .meta({ description: isChangeable ? `${help} Also set if the log exists already.` : help })
+    .optional(),
 );
 
 const settingsOutput = shapeOf(({ type, help, default: unset }) => {
