@@ -3,15 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { Timberline } from "../../src/client/index.ts";
-import { TIMBERLINE_ELECTION_TIMEOUT_MS } from "../../src/protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../src/protocol/transport/time.ts";
 import type { Load, Work } from "../../src/tools/cli/cost.ts";
 import { withCluster } from "../../src/tools/local/cluster.ts";
 
 /** As in wrangler.toml. All else has the values of production in a local cluster too. */
-const vars = { TIMBERLINE_ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" };
+const vars = { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" };
 
 /** Twice the election timeout: by then, alarms from the start of the cluster have fired. */
-const SETTLE_MS = 2 * Number(TIMBERLINE_ELECTION_TIMEOUT_MS);
+const SETTLE_MS = 2 * Number(ELECTION_TIMEOUT_MS);
 
 /** What the nodes of a local cluster count in a second of a load. */
 export async function countWork(load: Load, recordBytes: number, seconds: number): Promise<Work> {

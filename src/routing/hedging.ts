@@ -1,7 +1,7 @@
 import type { NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import { isDistant, type SlowCall, TIMBERLINE_ELECTION_TIMEOUT_MS } from "../protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/transport/time.ts";
 import type { Shard } from "./shard.ts";
 
 /**
@@ -9,7 +9,7 @@ import type { Shard } from "./shard.ts";
  * Where all nodes share one thread, a slow node only shows that all of them are busy.
  */
 export const hedgeMsOf = (env: Env): number =>
-  isDistant(env) ? Number(env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? TIMBERLINE_ELECTION_TIMEOUT_MS) / 5 : 3_000;
+  isDistant(env) ? Number(env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS) / 5 : 3_000;
 
 /** The time between two pings on a socket from the Worker to a node, ms: a second by default. Each waiting reader has such a socket. */
 export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);

@@ -205,7 +205,7 @@ describe("npm start", () => {
     await terminate(again);
   });
 
-  test("says that it does not use an TIMBERLINE_ADMIN_TOKEN of the environment", async () => {
+  test("says that it does not use a TIMBERLINE_ADMIN_TOKEN of the environment", async () => {
     env.TIMBERLINE_ADMIN_TOKEN = "t";
     const { stderr } = await failure("--data", entry);
     delete env.TIMBERLINE_ADMIN_TOKEN;

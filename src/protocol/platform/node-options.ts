@@ -1,16 +1,16 @@
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { shardsMax } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
-import { TIMBERLINE_TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
-import { isDistant, TIMBERLINE_ELECTION_TIMEOUT_MS } from "../transport/time.ts";
+import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
+import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
 const defaults = {
   TIMBERLINE_PLAN: "free",
-  TIMBERLINE_ELECTION_TIMEOUT_MS,
+  TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS,
   TIMBERLINE_LEADER_REGIONS: "",
   TIMBERLINE_FOLLOW_WRITERS: "on",
-  TIMBERLINE_TENANT_QUOTA,
+  TIMBERLINE_TENANT_QUOTA: TENANT_QUOTA,
   TIMBERLINE_ARCHIVE_AFTER_BYTES: "",
 };
 

@@ -21,11 +21,11 @@ export const costMs = {
 } as const;
 
 /** The default of the variable `TIMBERLINE_TENANT_QUOTA`. */
-export const TIMBERLINE_TENANT_QUOTA = "0.25";
+export const TENANT_QUOTA = "0.25";
 
 /** The quota that the variable `TIMBERLINE_TENANT_QUOTA` names. Throws if it is invalid. */
 export function tenantQuotaOf({
-  TIMBERLINE_TENANT_QUOTA: text = TIMBERLINE_TENANT_QUOTA,
+  TIMBERLINE_TENANT_QUOTA: text = TENANT_QUOTA,
 }: {
   readonly TIMBERLINE_TENANT_QUOTA?: string;
 }): number {

@@ -108,7 +108,7 @@ export class Clock {
 }
 
 /** The default of the variable `TIMBERLINE_ELECTION_TIMEOUT_MS`. The Worker's waits depend on it too. */
-export const TIMBERLINE_ELECTION_TIMEOUT_MS = "2000";
+export const ELECTION_TIMEOUT_MS = "2000";
 
 /** Whether nodes are far from each other. On a local cluster they are not, unless it simulates regions. */
 export const isDistant = (env: {

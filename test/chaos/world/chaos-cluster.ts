@@ -20,10 +20,10 @@ const vars = {
 const archiveVars = { TIMBERLINE_ARCHIVE_AFTER_BYTES: "20000", TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "50000" };
 
 /** A shard of a cluster with `splits` splits by itself after this long under load, ms. */
-export const TIMBERLINE_SPLIT_AFTER_MS = 2_400;
+export const SPLIT_AFTER_MS = 2_400;
 
 const splitVars = {
-  TIMBERLINE_SPLIT_AFTER_MS: String(TIMBERLINE_SPLIT_AFTER_MS),
+  TIMBERLINE_SPLIT_AFTER_MS: String(SPLIT_AFTER_MS),
   TIMBERLINE_SPLIT_WRITES_PER_SECOND: "8",
 };
 

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
 import { HttpWriter } from "../clients/http-writer.ts";
 import { ask } from "./ask.ts";
-import { TIMBERLINE_SPLIT_AFTER_MS } from "./chaos-cluster.ts";
+import { SPLIT_AFTER_MS } from "./chaos-cluster.ts";
 import type { SplitPlan, WriterPlan } from "./plan.ts";
 import type { Scene } from "./scene.ts";
 import { type Shard, shardWith } from "./shards.ts";
@@ -41,7 +41,7 @@ export async function besideSplit(
   const after = (ms: number) => setTimeout(Math.max(0, ms));
   if (by === "load") {
     const split = underLoad(scene, shard, () => untilSplit(scene, shard));
-    const due = after(TIMBERLINE_SPLIT_AFTER_MS).then(release);
+    const due = after(SPLIT_AFTER_MS).then(release);
     const [isSplit] = await Promise.all([split, due.then(() => after(leadMs)).then(() => strike())]);
     if (isSplit) scene.coverage.count("split by load");
     return;

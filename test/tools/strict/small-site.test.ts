@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { idleAfterMs, idlePollMs, statusPollMs } from "../../../src/dashboard/intervals.ts";
-import { TIMBERLINE_ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
 import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
 const cluster = useCluster({
   strict: { plan: "free" },
-  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" },
+  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" },
 });
 
 /** The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed for waiting fails here. */
@@ -18,9 +18,7 @@ async function usageAtRest(): Promise<Usage> {
     before = await cluster.platform.usage();
     return JSON.stringify(before) === JSON.stringify(last);
   };
-  await expect
-    .poll(isAtRest, { interval: 2 * Number(TIMBERLINE_ELECTION_TIMEOUT_MS), timeout: 60_000 })
-    .toBe(true);
+  await expect.poll(isAtRest, { interval: 2 * Number(ELECTION_TIMEOUT_MS), timeout: 60_000 }).toBe(true);
   return cluster.platform.usage();
 }
 

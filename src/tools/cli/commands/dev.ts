@@ -53,7 +53,7 @@ export const dev = command({
       ...(distant && { TIMBERLINE_DISTANT: "on" }),
     };
     if (auth && vars.TIMBERLINE_ADMIN_TOKEN !== undefined)
-      throw misuse("--auth creates an TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
+      throw misuse("--auth creates a TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
     if (!auth && asksForToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
       throw misuse("Add --auth: creating the cluster needs an admin token.");
     if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)

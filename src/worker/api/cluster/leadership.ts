@@ -5,7 +5,7 @@ import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isLocal } from "../../../protocol/platform/env.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
-import { TIMBERLINE_ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
 import { membersFound, statusOf } from "../../../routing/shard-status.ts";
@@ -54,7 +54,7 @@ export const transferLeadership = route({
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
   const { api, call, shard } = ctx;
   const { router, world } = api;
-  const patienceMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? TIMBERLINE_ELECTION_TIMEOUT_MS);
+  const patienceMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
     await router.toLeader(call, shard, { kind: "transfer", to });
     const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { newestFormat } from "../../../../src/core/raft/format.ts";
 import { toIndex } from "../../../../src/core/raft/types.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
-import { TIMBERLINE_ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
 import { Harness, problem } from "../harness.ts";
@@ -352,7 +352,7 @@ describe("leadership", () => {
     api.nodes.refusesTransfers = true;
     expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
     expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
-    expect(api.now).toBeCloseTo(3 * Number(TIMBERLINE_ELECTION_TIMEOUT_MS));
+    expect(api.now).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
   });
 
   test("says at every place what is wrong with a body", async () => {
