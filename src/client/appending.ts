@@ -135,8 +135,9 @@ export class ProducerPool {
       this.#free.push({ ...batch, seq: batch.seq + 1 });
       return result;
     } catch (error) {
-      if (batch.seq > 0 && isProblem(error, "producer-sequence-gap")) {
-        // The log has forgotten its producers: it was deleted and created again.
+      if (batch.seq > 0 && isProblem(error, "producer-sequence-gap", "log-not-found")) {
+        // The log was deleted and created again, or the cluster was wiped. No attempt is in doubt, or the
+        // error would say so. Only a producer's first batch creates a log, and never one that was deleted.
         this.#free = [];
         return this.run(append);
       }

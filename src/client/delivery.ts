@@ -267,6 +267,9 @@ export class Delivery {
     } else if (isProblem(error, "producer-sequence-gap")) {
       // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
       sequencer.renew();
+    } else if (isProblem(error, "log-not-found") && sequencer.batch(0).seq > 0) {
+      // The cluster may have been wiped. Only a first batch creates a log, and never one that was deleted.
+      sequencer.renew();
     } else if (isProblem(error, "stale-producer-epoch") && sequencer.isOfPredecessor(error.problem.epoch)) {
       sequencer.takeOver(error.problem.epoch);
     } else {

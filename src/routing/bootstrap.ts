@@ -15,17 +15,22 @@ import type { Nodes } from "./world.ts";
  * Makes the nodes of a shard members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
  * first, so if two callers name different regions, one fails. It also fixes the number of shards, so the other shards come
  * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems
- * `node-lost` and `cluster-incomplete`.
+ * `node-lost` and `cluster-incomplete`. `onNew` is called if a first shard has neither nodes nor a record.
  */
-export async function bootstrap(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
+export async function bootstrap(
+  nodes: Nodes,
+  shard: Shard,
+  timeoutMs: number,
+  onNew?: () => void,
+): Promise<void> {
   const incomplete = `Not all nodes of the shard ${shard.name} could be reached.`;
-  await reachingAll(timeoutMs, setUpAll(nodes, shard, timeoutMs), incomplete);
+  await reachingAll(timeoutMs, setUpAll(nodes, shard, timeoutMs, onNew), incomplete);
 }
 
-async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number): Promise<void> {
+async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
   // A shard that was split off is initialized only by its split. Empty nodes under its name would serve its slots without its logs.
   if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
-  const shards = await setUp(nodes, shard, timeoutMs);
+  const shards = await setUp(nodes, shard, timeoutMs, onNew);
   // A later shard is set up alone if an earlier bootstrap did not come to it.
   const others = clusterNameOf(shard.name) === shard.name ? shardsOf(shard, shards).slice(1) : [];
   await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
@@ -43,7 +48,7 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
 }
 
 /** Returns how many shards the cluster has. That may differ from the configured number. */
-async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<number> {
+async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () => void): Promise<number> {
   const seen = await shardStatus(nodes, wanted.members, timeoutMs);
   const shards = shardsSeen(seen) ?? wanted.shards;
   const shard = { ...wanted, shards };
@@ -60,7 +65,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number): Promise<nu
       present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
     );
     await assertNoneLost(nodes, shard, empty);
-  }
+  } else if (empty.length === present.length && clusterNameOf(shard.name) === shard.name) onNew?.();
   // If the members have changed, the bootstrap is over. The first members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;

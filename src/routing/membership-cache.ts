@@ -58,6 +58,22 @@ export class MembershipCache {
     return this.#newest.get(name)?.index ?? toIndex(0);
   }
 
+  /** Whether the shard has other members than at the bootstrap, or its cluster has other shards. */
+  hasChanges(shard: Shard): boolean {
+    return this.#newest.has(shard.name) || (this.shards(shard) ?? []).some(({ isSplitOff }) => isSplitOff);
+  }
+
+  /** Goes back to the shards and members of the bootstrap, because the whole cluster was wiped. */
+  forgetChanges(shard: Shard): void {
+    const { shards: count } = this.exact(shard);
+    const all = this.shards(shard) ?? [shard];
+    for (const { name } of all) {
+      this.#newest.delete(name);
+      this.#shards.delete(name);
+    }
+    this.learnShards(all[0] ?? shard, count);
+  }
+
   /** A node reported its members. Late reports of older members are ignored. */
   learn(shard: Shard, { members, configurationIndex: index }: Members): void {
     if (index <= this.configurationIndex(shard)) return;

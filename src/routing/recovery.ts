@@ -26,13 +26,27 @@ export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isNamed:
   if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(calls, attempts);
   if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isNamed);
   const { emptiness } = await checkStatus(calls, attempts.leftMs() / 2);
-  if (emptiness === "lost") throw attempts.problem(shardLost(shard.name));
+  if (emptiness !== "lost") return;
+  if (shard.isSplitOff) await noticeWipe(calls, attempts.leftMs() / 2);
+  throw attempts.problem(shardLost(shard.name));
+}
+
+/** If the first shard is new again, a test has wiped the cluster. `Shards` then sends the request there. */
+async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number): Promise<void> {
+  const [first] = state.membership.shards(shard) ?? [];
+  if (first === undefined) return;
+  const searching = search(call.nodes, first, state.membership.present(first).members, () => {});
+  const found = await orElse(timeoutMs, searching, null);
+  if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
 
 /** Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
 async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempts): Promise<void> {
+  const { membership } = state;
+  // A cluster that has changed, and then turns out to be new, was wiped while this isolate lived on.
+  const onNew = membership.hasChanges(shard) ? () => membership.forgetChanges(shard) : undefined;
   try {
-    await bootstrap(call.nodes, state.membership.exact(shard), attempts.leftMs() / 2);
+    await bootstrap(call.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);
   } catch (error) {
     if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
     const { cause } = error;
