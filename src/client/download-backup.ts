@@ -120,6 +120,7 @@ const beganAsAnother = (): BackupError =>
 const isTemporary = (error: unknown): boolean =>
   error instanceof TimberlineError &&
   (error.problem.status >= 500 || error.problem.status === 429) &&
+  error.problem.kind !== "misconfigured" &&
   error.problem.kind !== "unexpected-answer";
 
 /** The sections of one answer. */

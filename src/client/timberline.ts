@@ -47,6 +47,9 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
 /** The most logs whose producers the client keeps. Any other log begins with new producers. */
 const poolsMax = 1_000;
 
+/** How long one request waits for idle handlers, ms. */
+const idleWaitMs = 20_000;
+
 /**
  * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them, and it reuses the
  * producers of its appends.
@@ -101,6 +104,23 @@ export class Timberline {
   async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
     type List = { readonly handlers: readonly HandlerState[] };
     return (await this.#connection.ask<List>("GET", "handlers", { signal })).handlers;
+  }
+
+  /**
+   * Resolves once the handlers have handled all records so far, and all that they have emitted in turn.
+   * Paused handlers and dead letters don't count. Throws the problem `handler-failed`, with the handler's
+   * error, if a log is failing or stopped. It needs a token for all logs. Use it in tests: while appends keep
+   * coming, only `signal` may end the wait.
+   * @example
+   * await client.log("orders").append({ json: { price: 30 } });
+   * await client.handlersIdle();
+   */
+  async handlersIdle({ signal }: Signalled = {}): Promise<void> {
+    const call = { path: "handlers-idle", query: { wait: idleWaitMs }, waitMs: idleWaitMs, signal };
+    for (;;) {
+      const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);
+      if (idle) return;
+    }
   }
 
   /**

@@ -30,6 +30,7 @@ import { salvageBlock, salvageRows } from "./salvage.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
+import { rankIn } from "./tasks/placement.ts";
 
 /**
  * One node, which may not belong to a shard yet. It is synchronous throughout; `Host` is the world around it.
@@ -130,6 +131,24 @@ export class Node {
     this.#member = new Member(this.#host, this.#options, this.#boot);
     this.#member.deps.alarm.arm();
     return true;
+  }
+
+  /**
+   * Begins the first election of a new shard, if this is the first node in the best region. There is no
+   * leader to wait for. To consensus this is an early election timeout, and the usual ones follow if it fails.
+   */
+  campaignIfFirst(): void {
+    if (this.#member === null) return;
+    const { raft, enter, write, now } = this.#member.deps;
+    enter(() => {
+      const { id, currentTerm, configuration, configurationIndex } = raft.state;
+      if (currentTerm > 0 || configurationIndex > 0) return;
+      const rankOf = (region: string): number => rankIn(this.#options.leaderRegions, region).rank;
+      const [first] = votersIn(configuration).toSorted((a, b) => rankOf(a.region) - rankOf(b.region));
+      if (first?.id !== id) return;
+      raft.suspectLeader(now());
+      write();
+    });
   }
 
   /**

@@ -187,7 +187,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       case paths.prepare:
         return this.#prepare(await request.json<Identity>());
       case paths.start:
-        return Response.json(this.#run(() => this.#node.start()));
+        return Response.json(this.#run(() => this.#start()));
       case paths.bootstrapRecord:
         return Response.json(
           this.#bootstrapRecord((await request.json<{ update: BootstrapRecord | null }>()).update),
@@ -275,7 +275,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     const answer = await new Promise<Answer>((resolve) => {
       const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
       // Only a read can wait for long.
-      if (request.kind === "query") signal.addEventListener("abort", () => this.#run(cancel));
+      if (request.kind === "query" || request.kind === "idle")
+        signal.addEventListener("abort", () => this.#run(cancel));
     });
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
     const line = servedLine(request, answer, service);
@@ -290,6 +291,12 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       return new Response(null, { status: 400 });
     if (this.ctx.storage.kv.get(JURISDICTION_PIN) !== undefined) return Response.json(false);
     return Response.json(this.#run(() => this.#node.prepare(sent)));
+  }
+
+  #start(): boolean {
+    const hasStarted = this.#node.start();
+    this.#node.campaignIfFirst();
+    return hasStarted;
   }
 
   /** See `askBootstrapRecord`. */

@@ -118,9 +118,11 @@ export class NodeCalls {
   }
 }
 
-/** How long a request may wait for records, ms. */
-export const waitMsOf = (request: Request): number =>
-  request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
+/** How long a request may wait for records or for handlers, ms. */
+export function waitMsOf(request: Request): number {
+  if (request.kind === "idle") return request.waitMs;
+  return request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
+}
 
 /** Whether a node may answer without its leader. */
 const isLocal = (request: Request): boolean =>

@@ -3,7 +3,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem, Problem } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
-import type { HandlerRequest } from "../protocol/transport/handlers.ts";
+import type { HandlerRequest, IdleRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -18,7 +18,7 @@ import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
-import type { NodeCalls } from "./node-calls.ts";
+import { type NodeCalls, waitMsOf } from "./node-calls.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { toAny } from "./to-any.ts";
@@ -29,7 +29,8 @@ export type LeaderRequest =
   | TransferRequest
   | MembersRequest
   | SplitRequest
-  | HandlerRequest;
+  | HandlerRequest
+  | IdleRequest;
 
 /** A request that can't be sent again waits at least this many hedge delays for its answer, even if another node leads by now. */
 const patience = 3;
@@ -240,7 +241,7 @@ export class LeaderCall<R extends LeaderRequest> {
     const sent = isWrite
       ? { ...request, ...this.#identity, beganAt: this.#beganAt, ...this.#nearest() }
       : request;
-    const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable);
+    const timeoutMs = this.#attempts.attemptMs(this.#isRepeatable, waitMsOf(request));
     return this.#calls.ask(target, sent, timeoutMs, onSlow);
   }
 
@@ -257,7 +258,7 @@ const whoLeads = () => ({ kind: "leader" }) as const;
 function mayRepeat(request: LeaderRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
-  if (request.kind === "handler") return true;
+  if (request.kind === "handler" || request.kind === "idle") return true;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

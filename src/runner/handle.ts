@@ -1,19 +1,10 @@
-import { declarations } from "../protocol/handlers/declarations.ts";
-import {
-  type Definition,
-  define,
-  type HandlerContext,
-  type HandlerOptions,
-  type HandlerRecord,
-} from "./definition.ts";
-
-/** The handlers of this version of the code, by name. */
-export const definitions = new Map<string, Definition>();
+import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } from "./definition.ts";
+import { register } from "./registry.ts";
 
 /**
  * Calls a function with each new record of some logs, in order within each log. What it emits is stored
  * exactly once. Its other effects happen at least once. Declare it at the top level of the Worker that
- * exports Timberline's objects. Throws a `TypeError` for a bad option.
+ * exports Timberline's objects. Throws a `TypeError` for a bad option, or a name that is taken.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @example
  * handle<{ price: number }>("invoicing", { logs: "orders" }, (order, { emit }) => {
@@ -43,11 +34,4 @@ export function handleBatch<Json = unknown, Bindings = Cloudflare.Env, Param ext
   run: (records: readonly HandlerRecord<Json>[], context: HandlerContext<Bindings, Param>) => unknown,
 ): void {
   register(define(name, options, { form: "batch", run }));
-}
-
-function register(definition: Definition): void {
-  const { name } = definition;
-  if (definitions.has(name)) throw new TypeError(`The handler "${name}" is declared twice.`);
-  definitions.set(name, definition);
-  declarations.push(definition);
 }

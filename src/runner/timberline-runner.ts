@@ -5,7 +5,7 @@ import { outages } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
 import { byTimer } from "../protocol/transport/time.ts";
-import { definitions } from "./handle.ts";
+import { definitionOf } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
 /**
@@ -43,7 +43,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
   }
 
   async #run(invocation: Invocation): Promise<InvocationResult> {
-    const handler = definitions.get(invocation.handler);
+    const handler = definitionOf(invocation.handler);
     if (handler !== undefined) return this.#runner.run(handler, invocation);
     return {
       kind: "unavailable",

@@ -1,7 +1,6 @@
-import { expect, it, onTestFinished } from "vitest";
-import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import { expect, it } from "vitest";
 import type { HandlerOptions } from "../../src/runner/definition.ts";
-import { definitions, handle, handleBatch } from "../../src/runner/handle.ts";
+import { handle } from "../../src/runner/handle.ts";
 import { eachBatch, eachRecord } from "./invoking.ts";
 
 const run = (): void => {};
@@ -46,14 +45,4 @@ it.each<[keyof HandlerOptions, unknown]>([
 
 it.each(["", "a b", "a/b", "x".repeat(65)])("a handler can't be called %j", (name) => {
   expect(() => handle(name, { logs: "a" }, run)).toThrow("a name has up to 64");
-});
-
-it("a name can be declared only once", () => {
-  handle("once", { logs: "a" }, run);
-  onTestFinished(() => {
-    definitions.delete("once");
-    declarations.pop();
-  });
-  expect(() => handleBatch("once", { logs: "b" }, run)).toThrow("declared twice");
-  expect(declarations.filter(({ name }) => name === "once")).toMatchObject([{ pattern: "a" }]);
 });

@@ -5,11 +5,12 @@
  * Invariant: while work is left, each node has an alarm for it. So the work goes on without any request,
  * whichever minority is lost.
  */
+import type { Declaration } from "../../core/handlers/invocation.ts";
 import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import type { SleepState } from "../../core/raft/types.ts";
-import type { HandlerStatus } from "../../protocol/transport/handlers.ts";
+import type { HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
 import type { FailureDetector } from "../failure-detector.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import { Reporter } from "./report.ts";
@@ -34,6 +35,8 @@ interface Term extends Leadership {
   readonly hints: ReadonlyMap<string, SchedulerHints>;
   readonly schedulers: Map<string, Scheduler>;
   readonly reporter: Reporter;
+  /** The declarations that the schedulers follow. */
+  declared: readonly Declaration[];
   /** Whether there is work that no alarm stands for. */
   mustWake: boolean;
   /** When the last request came, on the clock of consensus. */
@@ -47,6 +50,7 @@ export class Handlers implements BackgroundTask {
   /** The stored time at which work is due, read once in each sleep. */
   #due: { readonly sleep: SleepState; readonly delay: Delay | null } | null = null;
   #isContinuing = false;
+  readonly #idleWaits = new Set<(answer: IdleAnswer | null) => void>();
 
   constructor(deps: HandlerDeps, detector: FailureDetector, hints: Hints) {
     this.#deps = deps;
@@ -63,12 +67,27 @@ export class Handlers implements BackgroundTask {
     const { role, currentTerm } = this.#deps.raft.state;
     if (role.name !== "leader") this.#term = null;
     else if (this.#term?.number !== currentTerm) this.#term = this.#begin({});
+    else this.#followReload(this.#term);
     return this.#term;
+  }
+
+  /** A deployment restarts the node, but a development server reloads modules while the node runs. */
+  #followReload(term: Term): void {
+    const declared = this.#declared;
+    if (declared.length === term.declared.length && declared.every((one, at) => one === term.declared[at]))
+      return;
+    term.declared = [...declared];
+    term.mustWake = true;
+    for (const [name, scheduler] of term.schedulers) {
+      const handler = declared.find((one) => one.name === name);
+      if (handler === undefined) term.schedulers.delete(name);
+      else if (handler !== scheduler.handler) scheduler.redeclare(handler);
+    }
   }
 
   #begin({ schedulers, letters }: Hints): Term {
     const deps = this.#deps;
-    const { currentTerm, sleepState } = deps.raft.state;
+    const { currentTerm, sleepState, lastIndex } = deps.raft.state;
     const store = new HandlerStore(deps, letters);
     const hints = new Map(schedulers);
     const term: Term = {
@@ -78,6 +97,8 @@ export class Handlers implements BackgroundTask {
       number: currentTerm,
       schedulers: new Map(),
       reporter: new Reporter(deps, store),
+      declared: [...this.#declared],
+      progressIndex: lastIndex,
       callsLeft: callsMax,
       sleptAt: sleepState?.index ?? 0,
       workedAt: 0,
@@ -158,6 +179,29 @@ export class Handlers implements BackgroundTask {
     term.workedAt = role.workedAt;
     term.mustWake = false;
     return true;
+  }
+
+  /**
+   * Calls `done` after the first cycle that leaves the handlers idle or failed, or with null if this node
+   * stops leading. Returns a function that ends the wait, which the caller must call.
+   */
+  whenIdle(done: (answer: IdleAnswer | null) => void): () => void {
+    this.#idleWaits.add(done);
+    return () => this.#idleWaits.delete(done);
+  }
+
+  afterCycle(): void {
+    if (this.#idleWaits.size === 0) return;
+    const term = this.#current;
+    if (term !== null && this.#isWorking(term)) return;
+    const answer = term?.reporter.idleness(this.#schedulers(term), term.progressIndex) ?? null;
+    if (answer?.state !== "busy") for (const done of this.#idleWaits) done(answer);
+  }
+
+  /** An output that is not committed yet may become the work of another handler. */
+  #isWorking({ progressIndex, declared, schedulers }: Term): boolean {
+    if (progressIndex > this.#deps.raft.state.commitIndex) return true;
+    return declared.some(({ name }) => schedulers.get(name)?.isWorking ?? true);
   }
 
   #continueSoon(): void {

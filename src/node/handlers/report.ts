@@ -1,7 +1,7 @@
 import { nextStep, type Source, unlessResumed } from "../../core/handlers/plan.ts";
 import { type Cursor, keys } from "../../core/handlers/state.ts";
 import type { LogView } from "../../core/log/view.ts";
-import type { HandlerLogStatus, HandlerStatus } from "../../protocol/transport/handlers.ts";
+import type { HandlerLogStatus, HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkItem } from "./work-queue.ts";
@@ -51,6 +51,20 @@ export class Reporter {
     });
     this.#last = isCostly ? { at: now(), index, report } : null;
     return report;
+  }
+
+  /** What is left when no scheduler is working. The backlog of a paused handler does not count. */
+  idleness(schedulers: readonly Scheduler[], progressIndex: number): IdleAnswer {
+    let isIdle = true;
+    for (const scheduler of schedulers) {
+      const { name } = scheduler.handler;
+      if (this.#store.control(name)?.value.isPaused) continue;
+      const { logs, isComplete } = this.#logsOf(scheduler);
+      const log = logs.find(({ failure }) => failure !== null);
+      if (log !== undefined) return { kind: "idle", state: "failed", handler: name, log };
+      isIdle &&= isComplete && logs.length === 0;
+    }
+    return isIdle ? { kind: "idle", state: "idle", progressIndex } : { kind: "idle", state: "busy" };
   }
 
   #statusOf(name: string, pattern: string | null, scheduler: Scheduler | undefined): HandlerStatus {

@@ -21,12 +21,13 @@ export interface SchedulerHints {
 
 /** Runs one handler in the logs of a shard, for one term. */
 export class Scheduler {
-  readonly handler: Declaration;
   readonly queue: WorkQueue;
   readonly #leadership: Leadership;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
+  #handler: Declaration;
   #discovery: Discovery;
-  #controlVersion: number;
+  /** Null: the declaration has changed, so the control must be applied again. */
+  #controlVersion: number | null;
   #storedIndex: number;
 
   constructor(
@@ -37,7 +38,7 @@ export class Scheduler {
   ) {
     const { store, deps } = leadership;
     const { role } = deps.raft.state;
-    this.handler = handler;
+    this.#handler = handler;
     this.queue = new WorkQueue(handler.maxConcurrency);
     this.#leadership = leadership;
     this.#controlVersion = control.version;
@@ -48,6 +49,17 @@ export class Scheduler {
     this.#discovery = new Discovery(this.#parts, scope, checkpoint ?? null, hints?.wasCalling ?? isInherited);
   }
 
+  get handler(): Declaration {
+    return this.#handler;
+  }
+
+  /** Takes the options of a reloaded module. Turns in flight end with the old ones. */
+  redeclare(handler: Declaration): void {
+    this.#handler = handler;
+    this.queue.concurrency = handler.maxConcurrency;
+    this.#controlVersion = null;
+  }
+
   get #parts(): DiscoveryDeps {
     const { deps, store } = this.#leadership;
     return { deps, store, handler: this.handler, queue: this.queue };
@@ -56,6 +68,11 @@ export class Scheduler {
   /** Whether the queue has all logs with work. */
   get isComplete(): boolean {
     return this.#discovery.isComplete;
+  }
+
+  /** Whether a turn is in flight, or can begin without a delay. */
+  get isWorking(): boolean {
+    return this.#turns.size > 0 || this.#discovery.hasNext || this.queue.hasNext;
   }
 
   /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work. */
@@ -90,6 +107,7 @@ export class Scheduler {
     if (done) {
       this.#turns.delete(turn);
       this.queue.end(turn.item, end);
+      if (end === "again") this.#leadership.progressIndex = this.#leadership.deps.raft.state.lastIndex;
     } else this.#turns.set(turn, coroutine);
   }
 

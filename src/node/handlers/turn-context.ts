@@ -20,6 +20,8 @@ export interface Leadership {
   callsLeft: number;
   /** The last entry of the last sleep. Only a later commit shows that this node still leads. */
   sleptAt: number;
+  /** The end of the log after the last turn that had work. All results and outputs so far lie before it. */
+  progressIndex: number;
   /** Wakes the shard, and runs a cycle. */
   readonly resume: () => void;
 }

@@ -34,10 +34,11 @@ export class WorkQueue {
   readonly #active = new Map<WorkItem, boolean>();
   /** Null: it waits for an operator. */
   readonly #waiting = new Map<WorkItem, Delay | null>();
-  readonly #concurrency: number;
+  /** The most turns at a time. */
+  concurrency: number;
 
   constructor(concurrency: number) {
-    this.#concurrency = concurrency;
+    this.concurrency = concurrency;
   }
 
   get size(): number {
@@ -71,9 +72,9 @@ export class WorkQueue {
 
   /** Failing logs get at most half of the turns at a time, because their calls may hang. */
   #nextLane(): Set<WorkItem> | undefined {
-    if (this.#active.size >= this.#concurrency) return undefined;
+    if (this.#active.size >= this.concurrency) return undefined;
     const mayRetry = (): boolean =>
-      [...this.#active.keys()].filter(({ isFailing }) => isFailing).length < this.#concurrency / 2;
+      [...this.#active.keys()].filter(({ isFailing }) => isFailing).length < this.concurrency / 2;
     return this.#lanes.find((lane) => lane.size > 0 && (lane !== this.#retries || mayRetry()));
   }
 

@@ -67,6 +67,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   members: "outcome-unknown",
   split: "outcome-unknown",
   handler: "outcome-unknown",
+  idle: "timeout",
   transfer: "timeout",
   "read-index": "timeout",
 };

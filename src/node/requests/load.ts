@@ -93,7 +93,7 @@ export class Load {
  * Whether a request counts as a reader: it may wait for a commit or for the next record. A follower confirms all of its reads
  * with one request at a time.
  */
-const isReader = ({ kind }: Request): boolean => kind === "query";
+const isReader = ({ kind }: Request): boolean => kind === "query" || kind === "idle";
 
 /** What a request costs the leader, ms. */
 export function requestCostMs(request: Request): number {

@@ -2,7 +2,7 @@ import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { MembersChange } from "../../core/raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
-import type { HandlerRequest } from "../../protocol/transport/handlers.ts";
+import type { HandlerRequest, IdleRequest } from "../../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -102,6 +102,9 @@ function lead(deps: MemberDeps, request: LeaderRequest, context: ServeContext): 
     case "handler":
       serveCoalesced(deps);
       serveHandler(deps, request, pending);
+      break;
+    case "idle":
+      serveIdle(deps, request, pending);
       break;
     case "read-index":
       serveReadIndex(deps, request, pending);
@@ -229,4 +232,14 @@ function serveHandler(deps: MemberDeps, request: HandlerRequest, pending: Pendin
   const fail = (): void => pending.answer(pending.ifLate());
   if (answer === null) fail();
   else confirm(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
+}
+
+/** The wait begins like a linearizable read, so it covers every record that was acknowledged before. */
+function serveIdle(deps: MemberDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
+  const { raft, host, handlers } = deps;
+  confirm(deps, raft.state.lastIndex, pending, () => {
+    pending.ifLate = () => ({ kind: "idle", state: "busy" });
+    pending.atEnd(host.after(waitMs, () => pending.answer(pending.ifLate())));
+    pending.atEnd(handlers.whenIdle((answer) => pending.answer(answer ?? failure(deps, "not-leader"))));
+  });
 }

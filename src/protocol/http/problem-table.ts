@@ -45,6 +45,12 @@ export const logProblems = {
     description:
       "The record has no open dead letter. Maybe a retry has succeeded, or the letter was dismissed. Nothing was written.",
   },
+  "handler-failed": {
+    status: 409,
+    title: "A handler is held up by an error",
+    description:
+      "The handlers can't become idle, because a log waits for a retry or has stopped. `detail` has the error.",
+  },
   "handler-in-use": {
     status: 409,
     title: "The handler is still in the code",
@@ -326,7 +332,7 @@ export const problemTable = {
     status: 500,
     title: "The server's configuration is not valid",
     description:
-      "`detail` says which variable is wrong or missing. A deployed cluster refuses every request until it has `TIMBERLINE_ADMIN_TOKEN`, `TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/reference/authorization.md. Nothing happened.",
+      "`detail` says which variable, binding, export or migration is wrong, and how to fix it. Don't retry. A deployed cluster refuses every request until it has `TIMBERLINE_ADMIN_TOKEN`, `TIMBERLINE_JWT_SECRET` or `TIMBERLINE_JWKS_URL`: see docs/reference/authorization.md. Nothing happened.",
   },
   unavailable: {
     status: 503,

@@ -28,6 +28,7 @@ const answerKinds = {
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
   handler: ["handler", "handler-refused"],
+  idle: ["idle"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-block": ["salvaged-block"],

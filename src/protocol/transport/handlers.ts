@@ -69,6 +69,19 @@ export type HandlerRefusal =
   /** A request with a later stamp came first. */
   | "overtaken";
 
+/** Waits at a leader until its handlers have nothing left that they can do now, or for `waitMs`. */
+export interface IdleRequest {
+  readonly kind: "idle";
+  readonly waitMs: number;
+}
+
+export type IdleAnswer = { readonly kind: "idle" } & (
+  | { readonly state: "busy" }
+  /** If two answers of a shard have the same `progressIndex`, its handlers had no work in between. */
+  | { readonly state: "idle"; readonly progressIndex: number }
+  | { readonly state: "failed"; readonly handler: string; readonly log: HandlerLogStatus }
+);
+
 /** What the leader of a shard reports about a handler. Times are ms since the epoch, on its clock. */
 export interface HandlerStatus {
   readonly name: string;

@@ -10,7 +10,7 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
-import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
+import type { HandlerAnswer, HandlerRequest, IdleAnswer, IdleRequest } from "./handlers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
@@ -42,6 +42,7 @@ export type Request = RequestHeader &
     | MembersRequest
     | SplitRequest
     | HandlerRequest
+    | IdleRequest
     | BootstrapRequest
     | SalvageRequest
     | SalvageBlockRequest
@@ -297,6 +298,7 @@ export type Answer = AnswerHeader &
     | MembersRefused
     | SplitAnswer
     | HandlerAnswer
+    | IdleAnswer
     | BootstrapAnswer
     | Salvaged
     | SalvagedBlock

@@ -48,6 +48,7 @@ const modules = [
     listHandlers: "get /v1/handlers",
     getHandler: `get ${handler}`,
   }),
+  routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
   routesIn(() => import("./handlers/control.ts"), "handlers", {
     pauseHandler: `post ${handler}/pause`,
     resumeHandler: `post ${handler}/resume`,

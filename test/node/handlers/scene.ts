@@ -99,6 +99,11 @@ export class Scene {
     await this.pass(100);
   }
 
+  /** Changes the code while the nodes run, as a development server does. */
+  reload(definitions: readonly Definition[]): void {
+    this.#definitions = definitions;
+  }
+
   restart(): void {
     for (const node of this.#nodes) this.fleet.restart(node);
   }

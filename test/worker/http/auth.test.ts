@@ -139,6 +139,7 @@ describe("a signed token", () => {
     ["POST", "/h/dead-letters/retry", "admin"],
     ["POST", "/h/dead-letters/dismiss", "admin"],
     ["DELETE", "/h", "admin"],
+    ["GET", "-idle", "read"],
   ])("may %s /v1/handlers%s only with %s on all logs", async (method, path, action) => {
     const api = new Harness({ TIMBERLINE_JWT_SECRET });
     // The query is checked after the token, so its refusal shows that the token has passed.

@@ -45,13 +45,18 @@ export async function send<O extends HandlerOperation>(
 }
 
 /** As `send`, for an operation that changes nothing. So a lost answer leaves no doubt. */
-export async function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" }>(
+export function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" }>(
   ctx: RequestContext,
   handler: string,
   operation: O,
 ): Promise<HandlerResults[O["kind"]]> {
+  return withoutDoubt(ctx, send(ctx, handler, operation));
+}
+
+/** Turns `outcome-unknown` into `no-leader`, for a request to the leader that changes nothing. */
+export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): Promise<T> {
   try {
-    return await send(ctx, handler, operation);
+    return await asking;
   } catch (error) {
     if (!(error instanceof Problem) || error.kind !== "outcome-unknown") throw error;
     throw new Problem("no-leader", `The leader of ${ctx.shard.name} did not answer.`);

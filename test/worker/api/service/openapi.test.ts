@@ -88,6 +88,7 @@ describe("the OpenAPI document", () => {
     const others = [
       "get /metrics",
       "get /v1/handlers",
+      "get /v1/handlers-idle",
       "get /v1/handlers/{handler}",
       "delete /v1/handlers/{handler}",
       "post /v1/handlers/{handler}/pause",

@@ -1,0 +1,61 @@
+import { naturalParameter } from "../../../protocol/http/parameters.ts";
+import { Problem } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { inEachShard, type RequestContext } from "../../../routing/context.ts";
+import { json, queryWith, route } from "../../http/api-route.ts";
+import { withoutDoubt } from "./operations.ts";
+
+/** The most times that one request asks each leader. A Worker may make only so many calls. */
+const roundsMax = 16;
+
+const defaultWaitMs = 20_000;
+
+const idleOutput = z
+  .object({ idle: z.boolean().describe("False: they are still at work. Ask again.") })
+  .openapi("HandlersIdle", { example: { idle: true } });
+
+/** `GET /v1/handlers-idle`. */
+export const handlersIdle = route({
+  summary: "Wait until all handlers are idle",
+  description:
+    "Answers once the handlers have handled all records so far, and all that they have emitted in turn. " +
+    "Paused handlers and dead letters don't count. It wakes all shards.",
+  allows: "read",
+  problems: ["handler-failed"],
+  query: queryWith({
+    wait: naturalParameter(0, 60_000)
+      .default(defaultWaitMs)
+      .openapi({ description: "The longest wait, ms.", default: defaultWaitMs }),
+  }),
+  responses: { 200: json("Whether they are idle.", idleOutput) },
+  async handle({ c, api, query: { wait, timeout_ms }, context }) {
+    const ctx = await context(wait + timeout_ms);
+    return c.json({ idle: await becomeIdle(ctx, api.world.now() + wait) });
+  },
+});
+
+/**
+ * A shard that has answered may get outputs from one that has not. So the leaders are asked until none has
+ * worked between two rounds: then all were idle at the same moment (Mattern's termination detection).
+ */
+async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> {
+  let previous = "";
+  for (let round = 0; round < roundsMax; round += 1) {
+    const progress = await inEachShard(ctx, (shard) => progressWhenIdle(shard, until));
+    if (progress.includes(null)) return false;
+    if (progress.length === 1 || String(progress) === previous) return true;
+    previous = String(progress);
+  }
+  return false;
+}
+
+/** Null: the shard's handlers are still at work at `until`. Throws the problem `handler-failed`. */
+async function progressWhenIdle(ctx: RequestContext, until: number): Promise<number | null> {
+  const { api, call, shard } = ctx;
+  const request = { kind: "idle", waitMs: Math.max(0, until - api.world.now()) } as const;
+  const answer = await withoutDoubt(ctx, api.router.toLeader(call, shard, request));
+  if (answer.state !== "failed") return answer.state === "idle" ? answer.progressIndex : null;
+  const { name, status, position, failure } = answer.log;
+  const where = `${answer.handler} is ${status} at record ${position} of ${name}`;
+  throw new Problem("handler-failed", `The handler ${where}: ${failure?.error}`);
+}

@@ -1,0 +1,42 @@
+import { runInThisContext } from "node:vm";
+import { expect, it } from "vitest";
+import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import { handle } from "../../src/runner/handle.ts";
+import { definitionOf } from "../../src/runner/registry.ts";
+
+const declare = (name: string, logs = "orders"): void => handle(name, { logs }, () => {});
+
+/** Runs a module as Vite does. */
+const load = (filename: string, code: string): Promise<void> =>
+  runInThisContext(`async (declare) => { ${code} }`, { filename })(declare);
+
+const declared = (prefix: string) => declarations.filter(({ name }) => name.startsWith(prefix));
+const names = (prefix: string) => declared(prefix).map(({ name }) => name);
+
+it("a module can't declare a name twice, and works once it is fixed", async () => {
+  await expect(load("a.ts", 'declare("a1"); declare("a1", "other")')).rejects.toThrow("declared twice");
+  expect(declared("a")).toMatchObject([{ pattern: "orders" }]);
+  await load("a.ts", 'declare("a1"); declare("a2", "other")');
+  expect(names("a")).toEqual(["a1", "a2"]);
+});
+
+it("a module that runs again replaces its handler, whether it was edited or not", async () => {
+  await load("b.ts", 'declare("b")');
+  const first = definitionOf("b");
+  await load("b.ts", 'declare("b")');
+  expect(definitionOf("b")).not.toBe(first);
+  await load("b.ts", 'declare("b", "other")');
+  expect(declared("b")).toMatchObject([{ pattern: "other" }]);
+});
+
+it("a renamed handler loses its old name, and the handlers of other modules stay", async () => {
+  await load("c.ts", 'declare("c-old")');
+  await load("other.ts", 'declare("c-other")');
+  await load("c.ts", 'declare("c-new")');
+  expect(names("c")).toEqual(["c-other", "c-new"]);
+});
+
+it("a top-level await between two handlers is no reload", async () => {
+  await load("d.ts", 'declare("d1"); await null; declare("d2")');
+  expect(names("d")).toEqual(["d1", "d2"]);
+});
