@@ -4,6 +4,7 @@ import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
+import { assertSqlite, classOf, classUrl } from "../protocol/platform/classes.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import {
@@ -53,7 +54,7 @@ const BOOTSTRAP_RECORD = "bootstrap-record";
 
 export interface NodeEnv extends NodeVars {
   readonly TIMBERLINE_NODES: DurableObjectNamespace;
-  readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
+  readonly TIMBERLINE_RUNNERS?: DurableObjectNamespace;
   /** The bucket of the archive, if there is one. */
   readonly TIMBERLINE_ARCHIVE?: R2Bucket;
   readonly TIMBERLINE_CLUSTER?: string;
@@ -76,6 +77,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     super(ctx, env);
+    assertSqlite(ctx);
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
@@ -201,6 +203,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       case paths.abort:
         return this.#abort(new URL(request.url).searchParams.has("erase"));
       default:
+        if (request.url === classUrl) return new Response(classOf.TIMBERLINE_NODES);
         return new Response(null, { status: 404 });
     }
   }

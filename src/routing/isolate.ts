@@ -16,6 +16,7 @@ import { isFailure } from "../protocol/transport/requests.ts";
 import { reportingSlow } from "../protocol/transport/time.ts";
 import { createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
+import { checkSetup } from "./setup.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
@@ -51,6 +52,7 @@ export function objectNodes(env: NodesEnv): Nodes {
 /** The world around an isolate of the Worker or of an object. */
 export const isolate: World = {
   nodes: objectNodes,
+  checkSetup,
   now: () => Date.now(),
   random: () => Math.random(),
   sleep: (ms, signal) =>

@@ -11,6 +11,8 @@ import type { SlowCall } from "../protocol/transport/time.ts";
 /** What the Worker needs from the world around it. */
 export interface World {
   nodes(env: Env): Nodes;
+  /** Checks the variables and bindings, and rejects with `misconfigured`. Null: they have passed before. */
+  checkSetup?(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null;
   /** The time, ms since the epoch, on the clock of this isolate. */
   now(): number;
   /** Uniform in [0, 1). */

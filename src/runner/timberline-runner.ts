@@ -2,6 +2,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
+import { classOf, classUrl } from "../protocol/platform/classes.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
 import { byTimer } from "../protocol/transport/time.ts";
@@ -28,6 +29,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
    * and the leader can tell a crash from a call that never arrived.
    */
   override async fetch(request: Request): Promise<Response> {
+    if (request.url === classUrl) return new Response(classOf.TIMBERLINE_RUNNERS);
     if (this.#runner.needsReset)
       this.ctx.abort("a handler has ignored its signal, so its runner starts anew");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));

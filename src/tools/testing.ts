@@ -3,15 +3,23 @@
  * The entry point of `timberline/testing`: a cluster for your tests.
  * @module timberline/testing
  */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startCluster } from "./local/cluster.ts";
+import { Timberline } from "../client/timberline.ts";
+import { startCluster, startConfigured } from "./local/cluster.ts";
 import { bearer, crashNode, currentLeader, moveLeadership } from "./local/requests.ts";
 import { isLocalVariable, variableNames } from "./local/variables.ts";
 
 /** The options of a cluster for tests. */
 export interface StartOptions {
+  /**
+   * Your Wrangler configuration, such as `wrangler.jsonc`. Its Worker runs with all its bindings and with
+   * empty storage, to which your D1 migrations are applied. Not with `worker`, `nodes`, `port` or `data`.
+   * @default only Timberline's bindings
+   */
+  readonly config?: string;
   /**
    * The file of your own Worker, with its routes and handlers. It gets Timberline's bindings and `vars`, which may then have any names.
    * @default a Worker with only the API
@@ -21,7 +29,7 @@ export interface StartOptions {
   readonly path?: string;
   /** How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3 */
   readonly nodes?: 1 | 3 | 5;
-  /** The bearer token that requests need. It allows everything. @default requests need no token */
+  /** The bearer token that requests need. It allows everything. @default none; with `config` a random one */
   readonly token?: string;
   /** The port on 127.0.0.1. @default a free port */
   readonly port?: number;
@@ -35,6 +43,13 @@ export interface StartOptions {
 export interface LocalTimberline extends AsyncDisposable {
   /** The address of the API, such as `http://127.0.0.1:41234`. */
   readonly url: string;
+  /** A client that may do everything. */
+  readonly client: Timberline;
+  /**
+   * The Worker's bindings, to prepare or check its data.
+   * @example const { DB } = await timberline.env<Env>();
+   */
+  env<Bindings = Record<string, unknown>>(): Promise<Bindings>;
   /**
    * Crashes a node, or the leader: it loses its memory, and its requests are cut off. It starts again by itself. Resolves
    * with the node's number.
@@ -56,36 +71,34 @@ const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: 
  * @example
  * ```ts
  * await using cluster = await startTimberline();
- * const client = new Timberline({ url: cluster.url });
+ * await cluster.client.log("orders").append({ json: { price: 30 } });
  * await cluster.crash(); // the leader
  * ```
  */
 export async function startTimberline(options: StartOptions = {}): Promise<LocalTimberline> {
-  const { nodes = 3, port = 0, token, worker: entryPoint, path } = options;
-  const unknown = Object.keys(options.vars ?? {}).find((name) => !isLocalVariable(name));
-  if (unknown !== undefined && entryPoint === undefined)
-    throw new TypeError(`${unknown} is not a variable of the Worker. There are ${variableNames.join(", ")}.`);
-  const data = options.data ?? (await mkdtemp(join(tmpdir(), "timberline-")));
-  const clean = async (): Promise<void> => {
-    if (options.data === undefined) await rm(data, { recursive: true, force: true });
-  };
+  // A project has secrets or a login of its own, so its tests always need a token.
+  const { config, token = config === undefined ? undefined : crypto.randomUUID() } = options;
   const vars = {
     ...quick,
     ...options.vars,
     ...(token === undefined ? {} : { TIMBERLINE_ADMIN_TOKEN: token }),
   };
-  const starting = startCluster({ data, nodes, port, vars, entryPoint, path, onLog: () => undefined });
-  const cluster = await starting.catch((error) => clean().then(() => Promise.reject(error)));
+  const cluster = await (config === undefined
+    ? startOwn(options, vars)
+    : startProject(config, options, vars));
   let stopped: Promise<void> | null = null;
   const stop = (): Promise<void> => {
-    stopped ??= cluster.stop().finally(clean);
+    stopped ??= cluster.stop();
     return stopped;
   };
   const { url } = cluster;
   const headers = bearer(vars.TIMBERLINE_ADMIN_TOKEN);
   const leader = async (): Promise<number> => (await currentLeader(url, headers)).leader;
+  const client = new Timberline({ url, token: vars.TIMBERLINE_ADMIN_TOKEN });
   return {
     url,
+    client,
+    env: <Bindings>() => cluster.bindings() as Promise<Bindings>,
     stop,
     [Symbol.asyncDispose]: stop,
     async crash(node) {
@@ -94,9 +107,32 @@ export async function startTimberline(options: StartOptions = {}): Promise<Local
       return crashed;
     },
     async moveLeader(node) {
-      const next = node ?? ((await leader()) % nodes) + 1;
+      const { members } = await client.cluster().status();
+      const next = node ?? ((await leader()) % members.length) + 1;
       await moveLeadership(url, next, headers);
       return next;
     },
   };
+}
+
+type Vars = NonNullable<StartOptions["vars"]>;
+
+async function startOwn(options: StartOptions, vars: Vars) {
+  const { nodes = 3, port = 0, worker: entryPoint, path } = options;
+  const unknown = Object.keys(vars).find((name) => !isLocalVariable(name));
+  if (unknown !== undefined && entryPoint === undefined)
+    throw new TypeError(`${unknown} is not a variable of the Worker. There are ${variableNames.join(", ")}.`);
+  const data = options.data ?? (await mkdtemp(join(tmpdir(), "timberline-")));
+  const clean = async (): Promise<void> => {
+    if (options.data === undefined) await rm(data, { recursive: true, force: true });
+  };
+  const starting = startCluster({ data, nodes, port, vars, entryPoint, path, onLog: () => undefined });
+  const cluster = await starting.catch((error) => clean().then(() => Promise.reject(error)));
+  return { ...cluster, stop: () => cluster.stop().finally(clean) };
+}
+
+function startProject(config: string, options: StartOptions, vars: Vars) {
+  const other = (["worker", "nodes", "port", "data"] as const).find((name) => options[name] !== undefined);
+  if (other !== undefined) throw new TypeError(`The option ${other} can't be combined with config.`);
+  return startConfigured(config, { vars, path: options.path });
 }

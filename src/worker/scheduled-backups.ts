@@ -4,6 +4,7 @@ import { frame, Pieces } from "../core/backup/frames.ts";
 import { Position } from "../core/backup/sections.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
+import { backupsKept } from "../protocol/platform/variables.ts";
 import { serveOwn } from "./own-client.ts";
 
 /**
@@ -14,7 +15,7 @@ export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   const { TIMBERLINE_BACKUPS: bucket } = env;
   if (bucket === undefined)
     throw new Error("There is no bucket for backups: bind one as TIMBERLINE_BACKUPS.");
-  const kept = keptOf(env);
+  const kept = backupsKept(env);
   const cluster = clusterNameFrom(env);
   const connection = new Connection({
     url: "https://timberline",
@@ -22,12 +23,6 @@ export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   });
   await backUp(connection, cluster, bucket, at);
   await removeOld(bucket, cluster, kept);
-}
-
-function keptOf({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Env): number {
-  const kept = Number(text);
-  if (Number.isSafeInteger(kept) && kept > 0 && kept <= keptMax) return kept;
-  throw new Error(`TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`);
 }
 
 /** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
@@ -67,10 +62,7 @@ export const keyOf = (cluster: string, at: number): string =>
 /** Whether a key comes from `keyOf`. The bucket may have other objects too. */
 const isKey = (key: string): boolean => /^[^/]+\/\d{4}-\d\d-\d\dT[\d:.]+Z\.backup$/.test(key);
 
-/** The most backups that can be kept. A listing has at most 1,000 objects, the oldest first, so one listing is enough. */
-const keptMax = 900;
-
-/** Removes all but the newest `kept` backups of a cluster. `kept` is at most `keptMax`. */
+/** Removes all but the newest `kept` backups of a cluster. `kept` comes from `backupsKept`. */
 async function removeOld(bucket: R2Bucket, cluster: string, kept: number): Promise<void> {
   const { objects } = await bucket.list({ prefix: `${cluster}/` });
   const keys = objects.map(({ key }) => key).filter(isKey);

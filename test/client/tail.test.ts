@@ -87,7 +87,10 @@ describe("a live reader", () => {
     expect(deleted.requests).toHaveLength(1);
   });
 
-  it("waits for a server that is away, but not after a refusal", async () => {
+  it.each([
+    ["forbidden", 403],
+    ["misconfigured", 500],
+  ])("waits for a server that is away, but not after %s", async (kind, status) => {
     const server = new FakeServer({ retryForMs: 0 });
     const values = valuesOf(server);
     const socket = await server.socket(0);
@@ -96,9 +99,9 @@ describe("a live reader", () => {
       problem("no-leader", 503),
       new Response("Log in!", { status: 403 }),
     ];
-    server.answers.push(...away, problem("forbidden", 403));
+    server.answers.push(...away, problem(kind, status));
     socket.lose();
-    await expect(values).rejects.toMatchObject({ problem: { kind: "forbidden" } });
+    await expect(values).rejects.toMatchObject({ problem: { kind } });
     expect(server.requests).toHaveLength(5);
   });
 

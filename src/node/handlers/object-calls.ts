@@ -5,6 +5,7 @@ import { clusterNameOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import { declarations } from "../../protocol/handlers/declarations.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
+import { howToBind } from "../../protocol/platform/classes.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { stubOf } from "../../protocol/transport/calls.ts";
 import type { NodeAddress } from "../../protocol/transport/requests.ts";
@@ -90,6 +91,7 @@ export class ObjectCalls implements HandlerHost {
     const kept = this.#runners.get(handler);
     if (kept !== undefined) return kept;
     const { env, id, address } = this.#deps;
+    if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
     const node = address();
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
     const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;

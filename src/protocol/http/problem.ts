@@ -50,9 +50,16 @@ export function problemBody({ kind, message: detail, options }: Problem, prefix?
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
-/** The `application/problem+json` answer. */
+/** The faults of the set-up that this isolate has logged. No request chooses their texts, so they are few. */
+const loggedFaults = new Set<string>();
+
+/** The `application/problem+json` answer. Each fault of the set-up also goes to the Worker's log, once. */
 export function problemResponse(problem: Problem, prefix?: string): Response {
   const { status, retryAfterS }: ProblemKind = problemTable[problem.kind];
+  if (problem.kind === "misconfigured" && !loggedFaults.has(problem.message)) {
+    loggedFaults.add(problem.message);
+    console.error(`Timberline is misconfigured. ${problem.message}`);
+  }
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");

@@ -4,8 +4,8 @@ import type { Permissions } from "../auth/grant.ts";
 /** The bindings of the Worker; docs/reference/variables.md explains the variables, and has their defaults. */
 export interface Env extends AdmittingVars {
   readonly TIMBERLINE_NODES: DurableObjectNamespace;
-  /** The Durable Objects that run handlers. */
-  readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
+  /** The Durable Objects that run handlers. A Worker without handlers needs none. */
+  readonly TIMBERLINE_RUNNERS?: DurableObjectNamespace;
   /** The name of this Worker's cluster; `main` by default. */
   readonly TIMBERLINE_CLUSTER?: string;
   /** Regions (location hints) of the cluster, separated by commas: node k lives in the k-th. */

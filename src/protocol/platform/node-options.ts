@@ -1,6 +1,7 @@
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { shardsMax } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
+import { Problem } from "../http/problem.ts";
 import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
@@ -106,7 +107,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     Math.ceil(electionTimeoutMs / heartbeatsPerTimeout),
   );
   if (heartbeatMs * 2 > electionTimeoutMs)
-    throw new RangeError(
+    throw new Problem(
+      "misconfigured",
       `TIMBERLINE_ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`,
     );
   const isPaid = oneOf("TIMBERLINE_PLAN", vars.TIMBERLINE_PLAN, "free", "paid") === "paid";
@@ -177,16 +179,23 @@ function writerOptions(windowMs: number): WriterOptions {
   return { windowMs, windows: writersWindows, share: 0.6, appendsMin: 10, coolDownMs };
 }
 
-function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
+/** Throws the problem `misconfigured` unless the variable is one of these words. */
+export function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
   const word = words.find((one) => one === value);
   if (word !== undefined) return word;
-  throw new RangeError(`${name} must be "${words.join('" or "')}", but is ${JSON.stringify(value)}`);
+  throw new Problem(
+    "misconfigured",
+    `${name} must be "${words.join('" or "')}", but is ${JSON.stringify(value)}`,
+  );
 }
 
 function whole(name: string, value: string, min = 1): number {
   const number = Number(value);
   if (value !== "" && Number.isInteger(number) && number >= min) return number;
-  throw new RangeError(`${name} must be a whole number, at least ${min}, but is ${JSON.stringify(value)}`);
+  throw new Problem(
+    "misconfigured",
+    `${name} must be a whole number, at least ${min}, but is ${JSON.stringify(value)}`,
+  );
 }
 
 function listOf(value: string): readonly string[] {

@@ -1,4 +1,5 @@
 import { lowered } from "../../core/soft-invariant.ts";
+import { Problem } from "../http/problem.ts";
 import type { QueryResult } from "./requests.ts";
 import { type After, Clock } from "./time.ts";
 
@@ -31,7 +32,8 @@ export function tenantQuotaOf({
 }): number {
   const quota = Number(text);
   if (quota > 0 && quota <= 1) return quota;
-  throw new RangeError(
+  throw new Problem(
+    "misconfigured",
     `TIMBERLINE_TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`,
   );
 }

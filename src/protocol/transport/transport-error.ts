@@ -1,3 +1,5 @@
+import { Problem } from "../http/problem.ts";
+import { noSqlite } from "../platform/classes.ts";
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
 import type { FailureReason } from "./requests.ts";
 import { type After, inTime } from "./time.ts";
@@ -46,7 +48,10 @@ interface StubError {
   readonly remote?: boolean;
 }
 
-/** Makes a call to an object, as `inTime` does. Throws `TransportError`. `callee`: such as "node main/1". */
+/**
+ * Makes a call to an object, as `inTime` does. Throws `TransportError`, or the problem `misconfigured` if no
+ * node can ever start. `callee`: such as "node main/1".
+ */
 export async function reach<T>(
   callee: string,
   timeoutMs: number,
@@ -56,6 +61,7 @@ export async function reach<T>(
   try {
     return await inTime(timeoutMs, use, after);
   } catch (error) {
+    if (String(error).includes(noSqlite)) throw new Problem("misconfigured", noSqlite);
     throw toTransportError(error, callee);
   }
 }

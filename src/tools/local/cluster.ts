@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
+import { type ProjectWorker, startProjectWorker } from "./project-worker.ts";
 import { attempt, bearer } from "./requests.ts";
 import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
@@ -86,7 +87,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     vars: variables(options, data),
     data: data.path,
   });
-  const url = [runtime.url, ...(options.path ?? "").split("/").filter(Boolean)].join("/");
+  const url = apiUrl(runtime.url, options.path);
   try {
     // The runtime has its port, so from now on the directory may hold a cluster.
     data.markServing(url);
@@ -98,7 +99,25 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
   }
 }
 
-/** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
+/** As `startCluster`, for a Worker with its own Wrangler configuration. That also decides the regions. */
+export async function startConfigured(
+  config: string,
+  options: Pick<ClusterOptions, "vars" | "path">,
+): Promise<ProjectWorker> {
+  const worker = await startProjectWorker(config, { TIMBERLINE_LOCAL: "on", ...options.vars });
+  const url = apiUrl(worker.url, options.path);
+  try {
+    await untilReady(url, options);
+    return { ...worker, url };
+  } catch (error) {
+    await worker.stop();
+    throw error;
+  }
+}
+
+const apiUrl = (origin: string, path = ""): string => [origin, ...path.split("/").filter(Boolean)].join("/");
+
+/** The variables of the Worker. Throws if one is not valid, before anything is started. */
 function variables(options: LockedOptions, { path, shards }: DataDirectory) {
   const vars = {
     TIMBERLINE_REGIONS: localRegions.slice(0, options.nodes).join(","),
@@ -117,15 +136,16 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
 }
 
 /** Bootstraps the cluster, unless it exists and a leader serves in each shard. */
-async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
+async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<LockedOptions>): Promise<void> {
   const timeoutMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
   let deadline = AbortSignal.timeout(timeoutMs);
   let isBootstrapped = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
-    if (status === 200) return;
-    if (status === 404)
+    if (status === 200 && text.includes('"ready"')) return;
+    // A single-page application answers any path with its page.
+    if (status === 404 || status === 200)
       throw new Error(`The Worker has no API at ${url}. Give the path at which it mounts timberline().`);
     signal?.throwIfAborted();
     if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.TIMBERLINE_ADMIN_TOKEN, stopped);

@@ -46,6 +46,7 @@ export interface Runtime {
   pid(): number;
   /** The address of the inspector's WebSocket; throws if it was not opened. */
   inspectorUrl(): Promise<URL>;
+  bindings(): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -67,6 +68,7 @@ export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
       url: url.origin,
       pid: () => workerd.pid(),
       inspectorUrl: () => miniflare.getInspectorURL(),
+      bindings: () => miniflare.getBindings(),
       stop() {
         unwatch();
         return miniflare.dispose().finally(() => workerd.release());

@@ -73,7 +73,9 @@ function grantBySite(permissions: Permissions | null): Grant {
 function assertConfigured(env: Env): void {
   if (env.mount?.authorize || asksForToken(env) || isLocal(env)) return;
   const how =
-    "Set one with `wrangler secret put TIMBERLINE_ADMIN_TOKEN` or `wrangler secret put TIMBERLINE_JWT_SECRET`, or set TIMBERLINE_JWKS_URL.";
+    "On your own machine, put the line TIMBERLINE_ADMIN_TOKEN=<a secret> into .dev.vars. " +
+    "For a deployment, run `wrangler secret put TIMBERLINE_ADMIN_TOKEN`. " +
+    "TIMBERLINE_JWT_SECRET or TIMBERLINE_JWKS_URL works too.";
   throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 

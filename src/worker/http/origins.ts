@@ -10,7 +10,7 @@ export type Origins = "*" | ReadonlySet<string>;
 export function originsOf({
   TIMBERLINE_CORS_ORIGINS: text = "",
 }: Pick<Env, "TIMBERLINE_CORS_ORIGINS">): Origins | null {
-  const list = text.trim();
+  const list = String(text).trim();
   if (list === "") return null;
   return list === "*" ? list : new Set(list.split(",").map(checked));
 }

@@ -59,6 +59,8 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
 
 /** A new context that ends within `timeoutMs`. Throws the problem `misconfigured`. */
 export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number): Promise<RequestContext> {
+  const checking = api.world.checkSetup?.(c.env, () => executionOf(c));
+  if (checking) await checking;
   const call = callOf(c, api.world, timeoutMs);
   return { api, call, shard: await firstShardFor(api, call) };
 }

@@ -28,7 +28,7 @@ async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Prom
 
 function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Pick<Env, "TIMBERLINE_LOG_REQUESTS">): number {
   const share = Number(text);
-  if (text.trim() !== "" && share >= 0 && share <= 1) return share;
+  if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;
   throw new Problem(
     "misconfigured",
     `TIMBERLINE_LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`,

@@ -80,3 +80,19 @@ test("a cluster that nobody could create says so at once, and its directory is r
   vi.unstubAllEnvs();
   rmSync(temporary, { recursive: true });
 });
+
+test("a project's own configuration gives its handlers D1, at the end of a chain through all shards", async () => {
+  const config = join(import.meta.dirname, "shop/wrangler.jsonc");
+  await expect(startTimberline({ config, nodes: 1 })).rejects.toThrow("nodes can't be combined with config");
+  await using timberline = await startTimberline({ config, path: "/log" });
+  const { client } = timberline;
+  const { DB } = await timberline.env<{ DB: Awaited<ReturnType<Miniflare["getD1Database"]>> }>();
+  await client.log("hops/first").append({ json: 12 });
+  await timberline.crash();
+  await client.handlersIdle();
+  expect(await DB.prepare("SELECT plan FROM arrivals").raw()).toEqual([["pro"]]);
+
+  await DB.exec("DROP TABLE arrivals");
+  await client.log("hops/first").append({ json: 3 });
+  await expect(client.handlersIdle()).rejects.toThrow(/project is failing at record 1 .*no such table/);
+});

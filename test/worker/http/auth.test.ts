@@ -60,7 +60,7 @@ describe("without a secret", () => {
       const answer = await api.send(method, path, { headers: as("") });
       expect(answer.status).toBe(500);
       if (method !== "HEAD")
-        expect(answer.json.detail).toContain("wrangler secret put TIMBERLINE_ADMIN_TOKEN");
+        expect(answer.json.detail).toMatch(/\.dev\.vars.*wrangler secret put TIMBERLINE_ADMIN_TOKEN/);
       expect(answer.headers.get("Retry-After")).toBeNull();
       expect(api.nodes.touched.size).toBe(0);
     }

@@ -1,0 +1,33 @@
+/** What the Worker and the objects say to each other about a wrong set-up. */
+
+/** The class that each binding must lead to. */
+export const classOf = {
+  TIMBERLINE_NODES: "TimberlineNode",
+  TIMBERLINE_RUNNERS: "TimberlineRunner",
+} as const;
+
+export type Binding = keyof typeof classOf;
+
+/** Both objects answer a request for this URL with the name of their class, and do nothing else. */
+export const classUrl = "https://timberline/class";
+
+/** The line that fixes a binding. */
+export const howToBind = (binding: Binding): string =>
+  `In your Wrangler configuration, durable_objects.bindings needs ` +
+  `{ "name": "${binding}", "class_name": "${classOf[binding]}" }.`;
+
+/** A node without SQLite throws this instead of starting. So no call to it can have had an effect. */
+export const noSqlite =
+  "TimberlineNode has no SQLite storage. In your Wrangler configuration, migrations needs " +
+  '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
+  'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
+
+export function assertSqlite({ storage }: DurableObjectState): void {
+  try {
+    void storage.sql.databaseSize;
+  } catch (error) {
+    const isMissing =
+      error instanceof TypeError || /SQL is not enabled|not backed by SQLite/.test(`${error}`);
+    throw isMissing ? new Error(noSqlite) : error;
+  }
+}

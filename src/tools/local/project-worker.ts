@@ -1,0 +1,42 @@
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+import { howToInstall } from "./manifest.ts";
+import { resolveFrom } from "./miniflare.ts";
+
+/** A Worker that runs as its own Wrangler configuration says. */
+export interface ProjectWorker {
+  readonly url: string;
+  bindings(): Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a Worker with empty storage, in the test harness of the project's wrangler. `vars` win over those
+ * of the configuration and of `.dev.vars`.
+ */
+export async function startProjectWorker(
+  config: string,
+  vars: Readonly<Record<string, string>>,
+): Promise<ProjectWorker> {
+  const configPath = resolve(config);
+  const { createTestHarness, unstable_readConfig: readConfig } = loadWrangler(configPath);
+  const harness = createTestHarness({ workers: [{ configPath, vars, secrets: vars }] });
+  try {
+    const { url } = await harness.listen();
+    const worker = harness.getWorker();
+    for (const { binding, migrations_dir = "migrations" } of readConfig({ config: configPath }).d1_databases)
+      if (existsSync(resolve(configPath, "..", migrations_dir))) await worker.applyD1Migrations(binding);
+    return { url: url.origin, bindings: () => worker.getEnv(), stop: () => harness.close() };
+  } catch (error) {
+    await harness.close();
+    throw error;
+  }
+}
+
+function loadWrangler(configPath: string): typeof import("wrangler") {
+  const file = resolveFrom(configPath, "wrangler") ?? resolveFrom(import.meta.url, "wrangler");
+  const wrangler = file === null ? null : createRequire(file)(file);
+  if (wrangler?.createTestHarness) return wrangler;
+  throw new Error(`The option config needs a recent wrangler: ${howToInstall("wrangler")}`);
+}

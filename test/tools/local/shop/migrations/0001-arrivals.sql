@@ -1,0 +1,1 @@
+CREATE TABLE arrivals (id TEXT PRIMARY KEY, plan TEXT);
