@@ -231,7 +231,7 @@ export class Connection {
   }
 }
 
-/** An absolute address without a slash at its end; null for a path outside of a page. Throws a `TypeError`. */
+/** An absolute address without a final slash; null for a path outside of a page. Throws a `TypeError`. */
 function rootOf(url: string): string | null {
   const isPath = /^\.{0,2}\//.test(url);
   if (!isPath && !/^https?:/.test(url))

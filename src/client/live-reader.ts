@@ -123,7 +123,7 @@ export class LiveReader {
     return consistency ?? (isCrowded ? "cached" : undefined);
   }
 
-  /** A log that has had a record exists. Without the parameter, all its readers share the same cached pages. */
+  /** A log that has had a record exists. Without the parameter, all its readers share cached pages. */
   get #allowMissing(): boolean {
     return this.#options.allowMissing === true && this.#next === 0;
   }
