@@ -119,7 +119,7 @@ export default defineConfig(({ mode }) => ({
         resolve: { tsconfigPaths: true },
         test: {
           name: "examples",
-          include: filesIn(mode, ["examples/**/*.test.ts", "test/examples/**/*.test.ts"]),
+          include: filesIn(mode, ["examples/*.test.ts", "test/examples/**/*.test.ts"]),
           ...patience,
         },
       },

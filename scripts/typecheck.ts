@@ -15,7 +15,8 @@ buildDashboard();
 const projects = [
   "tsconfig.json",
   ...globSync("{site,site/simulation,{src,scripts,examples,test}/**}/tsconfig.json", {
-    exclude: ["**/node_modules"],
+    // test/package/shop.test.ts checks the shop, against the packed package.
+    exclude: ["**/node_modules", "examples/shop"],
   }).sort(),
 ].map((path) => {
   const shown = execFileSync("tsc", ["-p", path, "--showConfig"], { encoding: "utf8" });

@@ -66,6 +66,12 @@ test("the chat of examples/ lets nobody in without the password, and people can'
   expect((await as("ann:people", "POST", "/log/v1/logs/room/records")).status).toBe(403);
 });
 
+test("the chat of examples/ refuses a large message and a bad id", async () => {
+  const init = { method: "PUT", headers: { Authorization: `Basic ${btoa("ann:people")}` } };
+  expect((await fetch(`${site.url}/messages/a,b`, init)).status).toBe(404);
+  expect((await fetch(`${site.url}/messages/a`, { ...init, body: "x".repeat(5_000) })).status).toBe(413);
+});
+
 test("the chat of examples/ saves a snapshot, from which a page knows who wrote long ago", async () => {
   const log = new Timberline({ url: site.url }).log("room");
   await log.create();

@@ -51,3 +51,12 @@ test("an answer that is stopped ends for each page", async () => {
     expect((await fetch(`${site.url}/chats/${id}?answer=newest`, { headers })).status).toBe(status);
   }
 });
+
+test("a question is refused if it comes from another site, or is too large", async () => {
+  const post = (Origin: string, body: string | null) => {
+    const headers = { Origin, Authorization: `Basic ${btoa("ann:secret")}` };
+    return fetch(`${site.url}/chats/1`, { method: "POST", headers, body });
+  };
+  expect((await post("https://other.example", null)).status).toBe(403);
+  expect((await post(site.url, "x".repeat(20_000))).status).toBe(413);
+});

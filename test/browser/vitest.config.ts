@@ -10,7 +10,7 @@ export default defineConfig({
   test: {
     name: "browser",
     include: ["test/browser/**/*.test.ts"],
-    globalSetup: "test/suite/scratch.ts",
+    globalSetup: ["test/suite/scratch.ts", "test/package/archive.ts"],
     sequence: { sequencer: LongFirst },
     maxWorkers: 4,
     silent: "passed-only",

@@ -27,7 +27,8 @@ const entry = `
   import { getAgentByName } from "agents";
   import { client } from "timberline";
   import { Assistant as Guide } from "./assistant.ts";
-  import app, * as worker from "./worker.ts";
+  import { Hono } from "hono";
+  import * as worker from "./worker.ts";
   import { strictObject, strictWorker } from "${root}/src/tools/strict/strict.ts";
   export const TimberlineNode = strictObject(worker.TimberlineNode);
   export const TimberlineRunner = strictObject(worker.TimberlineRunner);
@@ -46,8 +47,10 @@ const entry = `
       await this.append({ json: { type: "question", id: "1", text: "Why?" } });
   };
   const agentOf = (c) => getAgentByName(c.env.ASSISTANTS, "guest/" + c.req.param("name"));
+  const app = new Hono();
   app.put("/crash/:name", async (c) => c.json(await (await agentOf(c)).crash().catch(() => null)));
   app.put("/run/:name", async (c) => c.json(await (await agentOf(c)).runAgain()));
+  app.all("*", (c) => worker.default.fetch(c.req.raw, c.env, c.executionCtx));
   export default strictWorker(app, {});`;
 
 /** The requests of the agents to the model and the tool that no test has taken yet. */
@@ -69,7 +72,10 @@ beforeAll(async () => {
     ...{ target: "es2024", conditions: ["workerd"], external: ["cloudflare:*", "node:*", "path", "os"] },
     ...{
       nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
-      alias: { timberline: join(root, "src/index.ts") },
+      alias: {
+        "timberline/client": join(root, "src/client/index.ts"),
+        timberline: join(root, "src/index.ts"),
+      },
     },
   });
   runtime = await startRuntime({
@@ -205,4 +211,14 @@ test.concurrent("a run fails after three broken turns, and a fork tries again wi
 test.concurrent("a user can't watch the agents of another one", async () => {
   const log = new Timberline({ url: `${runtime.url}/log` }).log("agents/other/source");
   await expect(log.page()).rejects.toMatchObject({ problem: { status: 403 } });
+});
+
+test.each([
+  ["a body that is no JSON", "copy", "{", 400],
+  ["a wrong value", "copy", { source: "anna", until: true }, 400],
+  ["a source that does not exist", "copy", { source: "nobody", until: 0 }, 409],
+  ["a bad name", "a%20b/questions/1", "Why?", 400],
+  ["a large question", "anna/questions/1", "x".repeat(20_000), 413],
+])("the routes refuse %s", async (_, path, body, status) => {
+  await expect(put(`/agents/${path}`, body)).rejects.toThrow(new RegExp(`^${status} `));
 });

@@ -1,13 +1,9 @@
-import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Log, Timberline } from "../../src/client/index.ts";
 import { type LocalTimberline, startTimberline } from "../../src/tools/testing.ts";
-import { crashLeaderOf } from "./crash.ts";
 import { Example } from "./example.ts";
 
 let timberline: LocalTimberline;
@@ -39,31 +35,6 @@ test("an account: two processes take out what is there and no more, though the l
   expect(said.filter((line) => line === "-1 paid")).toHaveLength(30);
   expect(said.filter((line) => line === "-1 refused")).toHaveLength(20);
   expect(await valuesIn(log)).toEqual([{ amount: 30 }, ...Array(30).fill({ amount: -1 })]);
-});
-
-test("a work queue on eight shards: the leader crashes during a job; a bad job is tried again, and put aside", async () => {
-  const worker = "examples/projects/work-queue/worker.ts";
-  await using queue = await startTimberline({ worker, nodes: 1, vars: { TIMBERLINE_SHARDS: "8" } });
-  const calls: (readonly [key: unknown, job: unknown])[] = [];
-  await using service = createServer(async ({ url, headers }, response) => {
-    if (calls.push([headers["idempotency-key"], url]) === 2) await crashLeaderOf(queue.url, "jobs/shop", 8);
-    response.writeHead(url === "/bad" ? 500 : 204).end();
-  });
-  await once(service.listen(0, "127.0.0.1"), "listening");
-  const origin = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
-  for (const job of ["a", "b", "b", "bad", "c"]) {
-    const body = JSON.stringify({ url: `${origin}/${job}` });
-    const init = { method: "POST", headers: { "Idempotency-Key": job }, body };
-    expect((await fetch(`${queue.url}/jobs/shop`, init)).status).toBe(202);
-  }
-  // A job may come again, but only with the same key.
-  await expect.poll(() => [...new Map(calls).values()]).toEqual(["/a", "/b", "/bad", "/c"]);
-  const client = new Timberline({ url: queue.url });
-  const results = [0, 1, 3].map((seq) => ({ log: "jobs/shop", seq, status: 204 }));
-  await expect.poll(() => valuesIn(client.log("results"))).toEqual(results);
-  expect(await Array.fromAsync(client.handler("jobs").deadLetters())).toMatchObject([
-    { seq: 2, attempts: 3, error: expect.stringContaining("/bad answers 500") },
-  ]);
 });
 
 test("import: the leader crashes, then the program is killed, and the next run makes the log equal to the file", async () => {

@@ -17,6 +17,7 @@ const long = [
   "docs/agents",
   "browser/dashboard/log",
   "browser/site",
+  "browser/shop",
   "browser/dashboard/cluster",
   "browser/ai/ai",
   "browser/dashboard/eye",

@@ -1,10 +1,11 @@
 /** A chat room: people in web pages and programs share one log. */
 import { Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
+import { bodyLimit } from "hono/body-limit";
 import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { sha256 } from "hono/utils/crypto";
-import { client, timberline } from "timberline";
+import { client, scheduled, timberline } from "timberline";
 import type { Log } from "timberline/client";
 import { emptyRoom, type Message, type Room, roomAfter } from "./room.ts";
 
@@ -31,7 +32,7 @@ app.use(basicAuth({ verifyUser: (name, password, c) => mayEnter(name, password, 
 const nameOf = (request: Request): string => auth(request)?.username ?? "";
 
 // The page can only read the log. So it is the Worker that says who wrote a message.
-app.put("/messages/:id", async (c) => {
+app.put("/messages/:id{[\\w-]{1,64}}", bodyLimit({ maxSize: 4096 }), async (c) => {
   const message = { name: nameOf(c.req.raw), text: await c.req.text() };
   // With the name in the id, nobody can suppress another's message by using its id first.
   const id = `message-${await sha256(message.name)}-${c.req.param("id")}`;
@@ -71,4 +72,4 @@ app.get("*", async (c) => {
   return c.env.ASSETS.fetch(c.req.raw);
 });
 
-export default app;
+export default { fetch: app.fetch, scheduled };

@@ -2,7 +2,7 @@
 import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { bodyLimit } from "hono/body-limit";
-import { client, timberline } from "timberline";
+import { client, scheduled, timberline } from "timberline";
 import { Store } from "./store.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
@@ -51,4 +51,4 @@ function expectedRevision(headers: Headers): number | undefined {
 // The API of the log itself.
 app.route("/", timberline());
 
-export default app;
+export default { fetch: app.fetch, scheduled };

@@ -1,10 +1,12 @@
 /** Answers of a model that survive the page that shows them: their text is in a log, and not in a connection. */
 import { type Context, Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
+import { bodyLimit } from "hono/body-limit";
+import { csrf } from "hono/csrf";
 import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { sha256 } from "hono/utils/crypto";
-import { client } from "timberline";
+import { client, scheduled } from "timberline";
 import { Answers } from "timberline/ai";
 import type { Writer } from "./writer.ts";
 
@@ -28,12 +30,13 @@ const login = basicAuth({
 });
 app.use((c, next) => (c.env.TIMBERLINE_LOCAL === "on" ? next() : login(c, next)));
 
-/** The name has the user in it, so a guessed id reaches nobody else's chat. The hash makes any user fit into a log's name. */
+/** The name has the user in it, so a guessed id reaches nobody else's chat. Hashes always fit into a name. */
 async function chatOf(c: Context): Promise<string> {
-  return `chats/${await sha256(auth(c.req.raw)?.username ?? "")}/${c.req.param("id")}`;
+  return `chats/${await sha256(auth(c.req.raw)?.username ?? "")}/${await sha256(c.req.param("id") ?? "")}`;
 }
 
-app.post("/chats/:id", async (c) => {
+// A browser also sends the password with a form of another site, which `csrf` refuses.
+app.post("/chats/:id", csrf(), bodyLimit({ maxSize: 16 * 1024 }), async (c) => {
   const chat = await chatOf(c);
   const hasBegun = await c.env.WRITERS.getByName(chat).begin(chat, await c.req.text());
   return c.body(null, hasBegun ? 204 : 409);
@@ -42,4 +45,4 @@ app.get("/chats/:id", async (c) => answers.resume(await chatOf(c), c.req.raw));
 app.delete("/chats/:id", async (c) => answers.stop(await chatOf(c), c.req.raw));
 app.get("*", (c) => c.env.ASSETS.fetch(c.req.raw));
 
-export default app;
+export default { fetch: app.fetch, scheduled };

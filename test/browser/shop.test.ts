@@ -1,0 +1,90 @@
+import { spawn } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import getPort from "get-port";
+import type { Page } from "playwright-core";
+import { expect, onTestFinished, test } from "vitest";
+import { Shop } from "../package/shop.ts";
+import { Run } from "../tools/cli/program.ts";
+import { type Chromium, type OpenPage, useChromium } from "./chromium.ts";
+
+/** Each user needs cookies of their own. */
+const browsers = { ann: useChromium(), ben: useChromium() };
+
+const entry = "src/worker/index.ts";
+const handlers = "src/worker/handlers.ts";
+
+/** Begins with a project that knows nothing of Timberline, runs `init`, and adds the application's files. */
+async function setUp(shop: Shop): Promise<void> {
+  shop.copyWithout("src", "test");
+  mkdirSync(join(shop.directory, "src/worker"), { recursive: true });
+  shop.write(entry, 'export default { fetch: () => new Response("Hello") };\n');
+  expect(shop.read("package.json")).not.toContain("timberline");
+  expect(shop.read("wrangler.jsonc")).not.toContain("TimberlineNode");
+
+  await shop.init();
+
+  const exported = /^export .* from "timberline";$/m;
+  const [added = ""] = exported.exec(shop.read(entry)) ?? [];
+  shop.add("src");
+  shop.write(entry, shop.read(entry).replace(exported, added));
+}
+
+async function signUp(browser: Chromium, url: string, name: string): Promise<OpenPage> {
+  const { page, errors } = await browser.open(url);
+  await page.getByLabel("Name").fill(name);
+  await page.getByLabel("Password").fill("correct horse");
+  await page.getByText("Create an account").click();
+  await page.getByText("live", { exact: true }).waitFor();
+  return { page, errors };
+}
+
+async function order(page: Page, product: string): Promise<void> {
+  await page.getByLabel(product).check();
+  await page.getByText("Place order").click();
+}
+
+const sumsIn = (page: Page, card: string) => page.getByLabel(card).locator("li b").allTextContents();
+
+test("after init, an invoice reaches only its user's page, and Vite runs an edited handler", async () => {
+  const shop = new Shop();
+  onTestFinished(() => shop.remove());
+  await setUp(shop);
+  const port = String(await getPort({ host: "127.0.0.1" }));
+  const options = {
+    cwd: shop.directory,
+    env: { ...process.env, NODE_ENV: "development", NO_COLOR: "1" },
+    detached: true,
+  };
+  const vite = new Run(spawn("npm", ["run", "dev", "--", "--host", "127.0.0.1", "--port", port], options));
+  onTestFinished(async () => {
+    await vite.stop();
+    // Shown only if the test fails.
+    console.log(await vite.ended);
+  });
+  const [, url = ""] = await vite.until("stdout", /Local: +(\S+)/);
+
+  const ann = await signUp(browsers.ann, url, "Ann");
+  const ben = await signUp(browsers.ben, url, "Ben");
+  await order(ann.page, "Lantern");
+  await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$39.00"]);
+  // Ann's invoice would have reached Ben before his own.
+  await order(ben.page, "Tent");
+  await expect.poll(() => sumsIn(ben.page, "Invoices")).toEqual(["$189.00"]);
+  expect([...ann.errors, ...ben.errors]).toEqual([]);
+
+  shop.write(handlers, shop.read(handlers).replace("* order.quantity", "* order.quantity + 500"));
+  await vite.until("stdout", /hmr update/);
+  await order(ann.page, "Lantern");
+  await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$44.00", "$39.00"]);
+
+  const spending = async () => {
+    await ann.page.getByLabel("Spending").getByRole("button").click();
+    return sumsIn(ann.page, "Spending");
+  };
+  await expect.poll(spending).toEqual(["$83.00"]);
+
+  // The fallback to the application's page must not hide the dashboard.
+  await ben.page.goto(`${url}api/log/`);
+  expect(await ben.page.title()).toContain("Timberline");
+}, 240_000);
