@@ -12,7 +12,7 @@ const defaultWaitMs = 20_000;
 
 const idleOutput = z
   .object({ idle: z.boolean().describe("False: they are still at work. Ask again.") })
-  .openapi("HandlersIdle", { example: { idle: true } });
+  .meta({ ...z.named("HandlersIdle"), example: { idle: true } });
 
 /** `GET /v1/handlers-idle`. */
 export const handlersIdle = route({
@@ -25,7 +25,7 @@ export const handlersIdle = route({
   query: queryWith({
     wait: naturalParameter(0, 60_000)
       .default(defaultWaitMs)
-      .openapi({ description: "The longest wait, ms.", default: defaultWaitMs }),
+      .meta({ description: "The longest wait, ms.", default: defaultWaitMs }),
   }),
   responses: { 200: json("Whether they are idle.", idleOutput) },
   async handle({ c, api, query: { wait, timeout_ms }, context }) {
