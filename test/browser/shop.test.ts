@@ -14,13 +14,23 @@ const browsers = { ann: useChromium(), ben: useChromium() };
 const entry = "src/worker/index.ts";
 const handlers = "src/worker/handlers.ts";
 
+const firstWorker = `import { Hono } from "hono";
+
+const app = new Hono();
+app.get("/api/", (c) => c.json({ name: "Trail Shop" }));
+
+export default app;
+`;
+
 /** Begins with a project that knows nothing of Timberline, runs `init`, and adds the application's files. */
 async function setUp(shop: Shop): Promise<void> {
   shop.copyWithout("src", "test");
   mkdirSync(join(shop.directory, "src/worker"), { recursive: true });
-  shop.write(entry, 'export default { fetch: () => new Response("Hello") };\n');
+  shop.write(entry, firstWorker);
+  // Cloudflare's template lacks this setting, so `init` must add it.
+  shop.write("wrangler.jsonc", shop.read("wrangler.jsonc").replace(', "run_worker_first": ["/api/*"]', ""));
   expect(shop.read("package.json")).not.toContain("timberline");
-  expect(shop.read("wrangler.jsonc")).not.toContain("TimberlineNode");
+  expect(shop.read("wrangler.jsonc")).not.toMatch(/TimberlineNode|run_worker_first/);
 
   await shop.init();
 
@@ -74,7 +84,7 @@ test("after init, an invoice reaches only its user's page, and Vite runs an edit
   expect([...ann.errors, ...ben.errors]).toEqual([]);
 
   shop.write(handlers, shop.read(handlers).replace("* order.quantity", "* order.quantity + 500"));
-  await vite.until("stdout", /hmr update/);
+  await vite.until("stdout", /hot updated/);
   await order(ann.page, "Lantern");
   await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$44.00", "$39.00"]);
 

@@ -24,8 +24,8 @@ export class Shop extends Project {
     return readFileSync(join(this.directory, name), "utf8");
   }
 
-  /** Unpacks the package, and runs its `init`. Returns what that prints. */
-  async init(): Promise<string> {
+  /** Unpacks the package, and runs its `init`. */
+  async init(): Promise<void> {
     mkdirSync(this.installed("."), { recursive: true });
     await this.run("tar", "-xzf", inject("archive"), "-C", this.installed("."), "--strip-components=1");
     const { dependencies, devDependencies } = JSON.parse(this.read("package.json"));
@@ -33,7 +33,7 @@ export class Shop extends Project {
     for (const name of Object.keys({ ...dependencies, ...devDependencies, ...packed.dependencies }))
       this.#link(name);
     this.#link(".bin");
-    return this.run(process.execPath, this.installed(packed.bin.timberline), "init", "--path", "/api/log");
+    await this.run(process.execPath, this.installed(packed.bin.timberline), "init", "--path", "/api/log");
   }
 
   /** Links to the repository's copy of a package. That takes no time, and has the lock file's version. */
