@@ -3,7 +3,8 @@ import * as z from "zod";
 import { defineLog, Timberline } from "../../src/client/index.ts";
 import { declarations } from "../../src/protocol/handlers/declarations.ts";
 import type { Definition, HandlerContext } from "../../src/runner/definition.ts";
-import { definitions, handle, handleBatch } from "../../src/runner/handle.ts";
+import { handle, handleBatch } from "../../src/runner/handle.ts";
+import { definitionOf } from "../../src/runner/registry.ts";
 import { valuesIn } from "../core/handlers/records.ts";
 import { eachRecord, invocationOf, runner } from "./invoking.ts";
 
@@ -11,17 +12,16 @@ const Order = z.object({ price: z.number() });
 const orders = defineLog("shops/:shop/orders/:user", Order);
 const invoices = defineLog("invoices/:user", z.object({ total: z.number() }));
 
-/** The handler that the test has declared. It is removed after the test. */
+/** The handler that the test has declared. Later tests of the API must not list it. */
 function declared(): Definition {
   onTestFinished(() => {
-    definitions.clear();
     declarations.length = 0;
   });
-  return definitions.get("bill") as Definition;
+  return definitionOf("typed") as Definition;
 }
 
 it("a family gives a handler its logs, its schema and the parameters", async () => {
-  handle("bill", { logs: orders }, ({ json }, { emit, params }) => {
+  handle("typed", { logs: orders }, ({ json }, { emit, params }) => {
     expectTypeOf(json).toEqualTypeOf<{ price: number }>();
     expectTypeOf<keyof typeof params>().toEqualTypeOf<"shop" | "user">();
     emit(invoices.of(params), { json: { total: json.price } });
@@ -36,7 +36,7 @@ it("a family gives a handler its logs, its schema and the parameters", async () 
 
 it("a client's typed log is a source too", () => {
   const logs = new Timberline({ url: "https://log.test" }).log("orders", { schema: Order });
-  handleBatch("bill", { logs }, (batch) => {
+  handleBatch("typed", { logs }, (batch) => {
     expectTypeOf(batch.map(({ json }) => json)).toEqualTypeOf<{ price: number }[]>();
   });
   expect(declared()).toMatchObject({ pattern: "orders", schema: Order });
