@@ -7,6 +7,7 @@ import type { Definition } from "./definition.ts";
 
 /** A frame of V8's stack trace API. */
 interface CallSite {
+  isAsync(): boolean;
   getScriptNameOrSourceURL(): string | null;
   /** Not there if a tool for source maps has wrapped the frame. */
   getScriptHash?(): string;
@@ -54,5 +55,6 @@ function callSites(): readonly CallSite[] {
   Reflect.set(Error, "prepareStackTrace", (_: Error, sites: readonly CallSite[]) => sites);
   const { stack } = new Error();
   Reflect.set(Error, "prepareStackTrace", original);
-  return Array.isArray(stack) ? stack : [];
+  // The asynchronous frames are the importers. An edit of one of them does not run this module again.
+  return Array.isArray(stack) ? stack.filter((site: CallSite) => !site.isAsync()) : [];
 }

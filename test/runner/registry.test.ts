@@ -8,7 +8,7 @@ const declare = (name: string, logs = "orders"): void => handle(name, { logs }, 
 
 /** Runs a module as Vite does. */
 const load = (filename: string, code: string): Promise<void> =>
-  runInThisContext(`async (declare) => { ${code} }`, { filename })(declare);
+  runInThisContext(`async (declare, load) => { ${code} }`, { filename })(declare, load);
 
 const declared = (prefix: string) => declarations.filter(({ name }) => name.startsWith(prefix));
 const names = (prefix: string) => declared(prefix).map(({ name }) => name);
@@ -39,4 +39,10 @@ it("a renamed handler loses its old name, and the handlers of other modules stay
 it("a top-level await between two handlers is no reload", async () => {
   await load("d.ts", 'declare("d1"); await null; declare("d2")');
   expect(names("d")).toEqual(["d1", "d2"]);
+});
+
+it("an edit of a module keeps the handlers of the modules that it imports", async () => {
+  await load("main.ts", `await load("e.ts", 'await null; declare("e-imported")'); declare("e-old")`);
+  await load("main.ts", 'declare("e-new")');
+  expect(names("e")).toEqual(["e-imported", "e-new"]);
 });
