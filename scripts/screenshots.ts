@@ -68,19 +68,19 @@ async function takePictures(browser: Browser, url: string): Promise<void> {
   const closing = new AbortController();
   const selling = sell(client.log("orders"), closing.signal);
   try {
-    // All are open for a while, so that the rates have a past.
+    // All are open for a while, so that the charts have a past.
     const opened = await Promise.all(
       pictures.map(async (picture) => ({ picture, page: await open(browser, `${url}/#/${picture.view}`) })),
     );
+    const handler = await open(browser, `${url}/#/handlers/invoicing`);
     await setTimeout(watchedMs);
     for (const { page, picture } of opened) await take(page, picture);
     // This comes last, because dead letters put a warning on each view.
     await client
       .log("orders")
       .append([17_001, 17_002].map((order) => ({ json: { order, item: "gift card" } })));
-    const page = await open(browser, `${url}/#/handlers/invoicing`);
-    await page.getByText("2 dead letters").waitFor();
-    await take(page, { name: "handler", shows: () => page.getByText("17002 has no price") });
+    await handler.getByText("2 dead letters").waitFor();
+    await take(handler, { name: "handler", shows: (page) => page.getByText("17002 has no price") });
   } finally {
     closing.abort();
     await selling;

@@ -3,7 +3,6 @@
  * @module timberline
  */
 export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
-
 export { TimberlineNode } from "./node/timberline-node.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";

@@ -2,6 +2,7 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { isProblem } from "../client/errors.ts";
+import { handlerTroubles } from "../client/wording/handlers.ts";
 import {
   down,
   type Health,
@@ -11,9 +12,11 @@ import {
   warning,
   well,
 } from "../client/wording/health.ts";
+import { count } from "../client/wording/text.ts";
 import { withElections } from "./cluster/changes.ts";
+import { type LagSample, useLagHistory } from "./handlers/lag.tsx";
 import { historyHook, type Query, useInterval, useQuery } from "./hooks.ts";
-import { messageOf, url, useSession } from "./session.ts";
+import { handlerHref, messageOf, url, useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
@@ -32,6 +35,10 @@ interface ClusterState extends Query<ClusterStatus> {
   readonly isLeaderless: boolean;
   /** The one verdict; null: it is not known now. */
   readonly health: Health | null;
+  /** The same verdict, if there were no handlers. */
+  readonly nodeHealth: Health | null;
+  /** The lag of the handlers in the last minutes. It is collected in each view. */
+  readonly lags: readonly LagSample[];
   /** The token is only for some logs, so it may not read the status. */
   readonly isForbidden: boolean;
   /** The id of the shard whose nodes the views show. */
@@ -81,16 +88,28 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   const isLeaderless =
     isCurrent && (shardsIn(status).some(({ leader }) => leader === null) || lacksMajority(status));
   const elections = useElections(status?.shards?.find(({ id }) => id === shard) ?? status, shard);
-  const verdict = (): Health | null => {
+  const lags = useLagHistory(status, "");
+  const verdict = (handlers: ClusterStatus["handlers"] = []): Health | null => {
     if (offlineSince !== null)
       return down(`The API has not answered since ${clockOf(offlineSince)}. What you see is older.`);
     if (isForbidden) return isOld ? null : (readiness.value ?? null);
     if (error !== undefined) return warning(`The status is not known. ${messageOf(error)}`);
-    return isCurrent ? healthOf(status.shards ? { ...status, shard } : status, elections.length) : null;
+    if (!isCurrent) return null;
+    return healthOf({ ...status, handlers, ...(status.shards && { shard }) }, elections.length);
   };
   return (
     <StateContext.Provider
-      value={{ ...query, isCurrent, isLeaderless, isForbidden, health: verdict(), shard, chooseShard }}
+      value={{
+        ...query,
+        isCurrent,
+        isLeaderless,
+        isForbidden,
+        health: verdict(status?.handlers),
+        nodeHealth: verdict(),
+        lags,
+        shard,
+        chooseShard,
+      }}
     >
       {children}
     </StateContext.Provider>
@@ -129,12 +148,13 @@ export const tones = { well: "well", warning: "warning", down: "bad" } as const;
 
 /** The verdict in a word or two. It is always in sight. */
 export function HealthBadge() {
-  const { health, isForbidden } = useClusterState();
+  const { health, nodeHealth, isForbidden } = useClusterState();
+  const view = health?.level === nodeHealth?.level ? "#/cluster" : "#/handlers";
   const words = { well: isForbidden ? "Serving" : "Healthy", warning: "Needs attention", down: "Down" };
   return (
     <a
       class={`badge ${health ? tones[health.level] : ""}`}
-      href={isForbidden ? "#/incidents" : "#/cluster"}
+      href={isForbidden ? "#/incidents" : view}
       title={health?.text}
     >
       {health ? words[health.level] : "Checking …"}
@@ -144,12 +164,33 @@ export function HealthBadge() {
 
 /** What is wrong, and what to do; nothing if all is well. */
 export function HealthBanner() {
-  const { health, isLeaderless } = useClusterState();
+  const { health, nodeHealth, isLeaderless } = useClusterState();
   if (health === null || health.level === "well") return null;
+  const parts = nodeHealth?.level === health.level ? nodeHealth.text.split("`") : [];
   return (
     <p role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
-      {health.text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+      {parts.map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+      {health.level === "warning" && <HandlerWarning />}
       {isLeaderless && " What you see here may not be the newest."} <a href="#/incidents">What to do</a>
     </p>
+  );
+}
+
+/** The worst trouble of any handler, with a link to that handler. */
+function HandlerWarning() {
+  const { value: status, isCurrent } = useClusterState();
+  const [worst, ...others] = handlerTroubles(status?.handlers ?? []);
+  if (worst === undefined || !isCurrent) return null;
+  return (
+    <>
+      {" "}
+      The handler <a href={handlerHref(worst.name)}>{worst.name}</a> {worst.text}.
+      {others.length > 0 && (
+        <>
+          {" "}
+          Also check <a href="#/handlers">{count(others.length, "other handler")}</a>.
+        </>
+      )}
+    </>
   );
 }

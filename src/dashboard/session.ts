@@ -71,3 +71,8 @@ export function messageOf(error: unknown): string {
 
 /** The address of a log, or of a folder if the name ends with a slash. */
 export const logHref = (name: string): string => `#/logs/${encodeURI(name)}`;
+
+/** The address of a record. The name of a log has no question mark. */
+export const recordHref = (log: string, seq: number): string => `${logHref(log)}?record=${seq}`;
+
+export const handlerHref = (name: string): string => `#/handlers/${name}`;

@@ -288,9 +288,19 @@ export function Time({ at, children }: { readonly at: number; readonly children?
   const date = new Date(at);
   return (
     <time dateTime={date.toISOString()} title={date.toLocaleString()}>
-      {children ?? (Math.abs(at - Date.now()) < 1_000 ? "now" : distance(at))}
+      {children ?? <Distance to={at} />}
     </time>
   );
+}
+
+/** Keeps counting by itself, because the view around it may not be drawn again for minutes. */
+function Distance({ to: at }: { readonly to: number }) {
+  const [, setNow] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setNow(Date.now()), 1_000);
+    return () => clearInterval(timer);
+  }, []);
+  return Math.abs(at - Date.now()) < 1_000 ? "now" : distance(at);
 }
 
 /** The time of day of a time, ms since the epoch: `08:00:00`. */

@@ -232,7 +232,7 @@ function degraded(shard: ShardSummary, { noun, flag }: Subject): Health | null {
     waiting.length > 0 &&
       `It serves, but ${namedWith(waiting, "has", "have")} not started. If that lasts: \`timberline members replace ${waiting[0]?.id}${flag}\`.`,
     configuration?.state !== "stable" &&
-      "It serves. Its members are changing: the new ones receive the log, and count once they have all of it.",
+      "It serves, but its members are changing: the new ones receive the log, and count once they have all of it.",
     damaged.length > 0 &&
       `It serves, but ${named(damaged)} received damaged entries, and dropped them. If that happens again, replace the leader.`,
     members.some(({ archiveFailing }) => archiveFailing) &&

@@ -6,7 +6,7 @@ import { count } from "../../client/wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
 import { shownOf } from "../logs/record-item.tsx";
-import { useSession } from "../session.ts";
+import { recordHref, useSession } from "../session.ts";
 import { type Change, ChangeButton, Failure, Refresh, Time } from "../widgets.tsx";
 import { ErrorText } from "./handler-card.tsx";
 
@@ -49,7 +49,8 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
           <li key={`${letter.log} ${letter.seq} ${letter.failedAt}`} class="card stack reader">
             <div class="row">
               <span class="grow">
-                Record {letterRange(letter)} of <LogLink to={letter.log} />{" "}
+                <a href={recordHref(letter.log, letter.seq)}>Record {letterRange(letter)}</a> of{" "}
+                <LogLink to={letter.log} />{" "}
                 <span class="state">
                   <Time at={letter.failedAt} />, after {count(letter.attempts, "attempt")}
                 </span>

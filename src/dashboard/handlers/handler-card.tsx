@@ -3,7 +3,7 @@ import type { HandlerError, HandlerSummary } from "../../client/handler-state.ts
 import { errorSummary } from "../../client/wording/handlers.ts";
 import { span, visibleLines } from "../../client/wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
-import { useSession } from "../session.ts";
+import { handlerHref, recordHref, useSession } from "../session.ts";
 import { type Change, ChangeButton, Fact, ReaderCard, Time } from "../widgets.tsx";
 import { replay } from "./replay.tsx";
 
@@ -18,7 +18,7 @@ interface HandlerCardProps {
 export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
   const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters } = state;
   const { client, allows } = useSession();
-  const href = `#/handlers/${name}`;
+  const href = handlerHref(name);
   const changes = changesOf[status].map((change) => change(client.handler(name), log));
   return (
     <ReaderCard kind="Handler" name={name} state={status} href={href}>
@@ -59,7 +59,8 @@ function LastError({ of: { log, seq, at, retryAt, message } }: { readonly of: Ha
   return (
     <div>
       <p class="state">
-        <LogLink to={log} /> waits at record {seq.toLocaleString("en")}, after a failure <Time at={at} />.{" "}
+        <LogLink to={log} /> waits at <a href={recordHref(log, seq)}>record {seq.toLocaleString("en")}</a>,
+        after a failure <Time at={at} />.{" "}
         {retryAt !== null && retryAt > Date.now() && (
           <>
             The next attempt is <Time at={retryAt} />.

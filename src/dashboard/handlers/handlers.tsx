@@ -1,5 +1,5 @@
 import type { HandlerLog } from "../../client/handler-state.ts";
-import { errorSummary } from "../../client/wording/handlers.ts";
+import { errorSummary, worstFirst } from "../../client/wording/handlers.ts";
 import { span } from "../../client/wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useQuery } from "../hooks.ts";
@@ -9,6 +9,7 @@ import { useSession } from "../session.ts";
 import { type Column, Failure, Table } from "../widgets.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { HandlerCard } from "./handler-card.tsx";
+import { LagChart } from "./lag.tsx";
 
 const example = `import { handle } from "timberline";
 
@@ -46,7 +47,10 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
           </h1>
         </div>
         <Failure of={error} />
-        <HandlerCard state={chosen} onDone={onDone} />
+        <div class="pair">
+          <HandlerCard state={chosen} onDone={onDone} />
+          {chosen.status !== "removed" && <LagChart of={name} samples={cluster.lags} />}
+        </div>
         {behind.length > 0 && (
           <section>
             <h2>Logs that are behind</h2>
@@ -69,7 +73,7 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
         </div>
       )}
       <div class="cards">
-        {value?.map((state) => (
+        {worstFirst(value ?? []).map((state) => (
           <HandlerCard key={state.name} state={state} onDone={onDone} />
         ))}
       </div>

@@ -11,15 +11,17 @@ import { changesOf } from "./log-actions.tsx";
 import { LogLink, Title } from "./names.tsx";
 import { Readers } from "./readers.tsx";
 import { RecordItem, shownOf } from "./record-item.tsx";
-import { RecordsPane, useRecords } from "./records-pane.tsx";
+import { type RecordsView, useRecords } from "./records.ts";
+import { RecordsPane } from "./records-pane.tsx";
 
 /** How often the facts of the log are asked for, ms. */
 const everyMs = 2_000;
 
-export function LogView({ name }: { readonly name: string }) {
+/** `linked`: the number of the record in the address; null: there is none. */
+export function LogView({ name, linked }: { readonly name: string; readonly linked: number | null }) {
   const log = useSession().client.log(name);
   const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
-  if (query.value !== undefined) return <FoundLog {...query} value={query.value} />;
+  if (query.value !== undefined) return <FoundLog {...query} value={query.value} linked={linked} />;
   return (
     <>
       <Title name={name} />
@@ -28,10 +30,15 @@ export function LogView({ name }: { readonly name: string }) {
   );
 }
 
-function FoundLog({ value, error, refetch }: Query<LogDescription> & { readonly value: LogDescription }) {
+interface FoundLogProps extends Query<LogDescription> {
+  readonly value: LogDescription;
+  readonly linked: number | null;
+}
+
+function FoundLog({ value, error, refetch, linked }: FoundLogProps) {
   const session = useSession();
   const log = session.client.log(value.name);
-  const reading = useRecords(log, value);
+  const reading = useRecords(log, value, linked);
   const { description } = reading;
   return (
     <>
@@ -39,9 +46,12 @@ function FoundLog({ value, error, refetch }: Query<LogDescription> & { readonly 
         <Menu of={log.name} changes={changesOf(log, description, session)} onDone={refetch} />
       </Title>
       <Failure of={error} />
-      <Facts of={description} />
+      {linked !== null && linked < value.earliest && (
+        <p class="notice">Record {linked.toLocaleString("en")} is no longer in the log.</p>
+      )}
+      <Facts of={reading} />
       <div class="beside">
-        <RecordsPane {...reading} />
+        <RecordsPane reading={reading} linked={linked} />
         <div class="stack side">
           <Readers of={value} />
           <Forks of={value} />
@@ -55,17 +65,32 @@ function FoundLog({ value, error, refetch }: Query<LogDescription> & { readonly 
   );
 }
 
-function Facts({ of: log }: { readonly of: LogDescription }) {
+/**
+ * The time of the newest record. The log's own `timestamp` won't do: it also moves when a handler or a
+ * consumer stores its position.
+ */
+function LastAppend({ kind, records, description: { name, tail } }: RecordsView) {
+  const log = useSession().client.log(name);
+  const shown = records.at(-1);
+  const isShown = kind === "live" || shown?.seq === tail - 1;
+  const { value } = useQuery(
+    async (signal) => (isShown ? null : log.page({ from: { last: 1 }, consistency: "local", signal })),
+    isShown || tail,
+  );
+  const newest = isShown ? shown : value?.records.at(-1);
+  return <Fact name="Last append">{newest ? <Time at={newest.timestamp} /> : "…"}</Fact>;
+}
+
+function Facts({ of: reading }: { readonly of: RecordsView }) {
+  const log = reading.description;
   return (
-    <dl class="facts card">
+    <dl class="facts card log-facts">
       <Fact name="Records">{(log.tail - log.earliest).toLocaleString("en")}</Fact>
       <Fact name="Next number">{log.tail.toLocaleString("en")}</Fact>
       {log.earliest > 0 && <Fact name="Trimmed before">{log.earliest.toLocaleString("en")}</Fact>}
       {log.archived > log.earliest && <Fact name="Archived before">{log.archived.toLocaleString("en")}</Fact>}
       <Fact name="Size">{size(log.bytes)}</Fact>
-      <Fact name="Last write">
-        <Time at={log.timestamp} />
-      </Fact>
+      {log.earliest < log.tail && <LastAppend {...reading} />}
       {settingRows(log).map(([name, text]) => (
         <Fact key={name} name={name}>
           {text}

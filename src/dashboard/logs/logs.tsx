@@ -20,8 +20,14 @@ import { RetentionFields, retentionIn } from "./log-actions.tsx";
 import { LogView } from "./log-view.tsx";
 import { LogLink, Title } from "./names.tsx";
 
-export function Logs({ rest: name }: { readonly rest: string }) {
-  return name === "" || name.endsWith("/") ? <Folder name={name} /> : <LogView name={name} />;
+export function Logs({ rest }: { readonly rest: string }) {
+  const [name = "", query = ""] = rest.split("?");
+  const record = /^record=(\d{1,15})$/.exec(query);
+  return name === "" || name.endsWith("/") ? (
+    <Folder name={name} />
+  ) : (
+    <LogView name={name} linked={record && Number(record[1])} />
+  );
 }
 
 /** A search begins when nothing was typed for this long, ms. */
@@ -138,7 +144,7 @@ const sum = ({ isPartial }: Entry, value: number | string): string =>
   `${isPartial ? "≥ " : ""}${value.toLocaleString("en")}`;
 
 /** The newest write may be in a log that was not counted. */
-const lastWriteOf = ({ isPartial, logs, timestamp }: Entry) =>
+const lastActivityOf = ({ isPartial, logs, timestamp }: Entry) =>
   isPartial || logs === 0 ? "–" : <Time at={timestamp} />;
 
 function Totals({ of: total }: { readonly of: Entry }) {
@@ -147,7 +153,7 @@ function Totals({ of: total }: { readonly of: Entry }) {
       <Fact name="Logs">{sum(total, total.logs)}</Fact>
       <Fact name="Records">{sum(total, total.records)}</Fact>
       <Fact name="Size">{sum(total, size(total.bytes))}</Fact>
-      <Fact name="Last write">{lastWriteOf(total)}</Fact>
+      <Fact name="Last activity">{lastActivityOf(total)}</Fact>
     </dl>
   );
 }
@@ -186,7 +192,7 @@ function columnsOf(folder: string, { before, at }: Found): readonly Column<Entry
     { title: "Records", class: "number", cell: (entry) => sum(entry, entry.records) },
     { title: "Per second", class: "number minor", cell: rateOf },
     { title: "Size", class: "number", cell: (entry) => sum(entry, size(entry.bytes)) },
-    { title: "Last write", class: "number", cell: lastWriteOf },
+    { title: "Last activity", class: "number", cell: lastActivityOf },
   ];
 }
 

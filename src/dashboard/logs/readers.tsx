@@ -1,6 +1,7 @@
 import type { ConsumerState } from "../../client/consumer.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
+import { worstFirst } from "../../client/wording/handlers.ts";
 import { trimmedText } from "../../client/wording/settings.ts";
 import { visible } from "../../client/wording/text.ts";
 import { matchesGlob } from "../../core/handlers/pattern.ts";
@@ -22,7 +23,7 @@ export function Readers({ of: log }: { readonly of: LogDescription }) {
     log.name,
     everyMs,
   );
-  const handlers = (status?.handlers ?? []).filter(
+  const handlers = worstFirst(status?.handlers ?? []).filter(
     ({ pattern }) => pattern && matchesGlob(pattern, log.name),
   );
   return (

@@ -13,10 +13,12 @@ interface RecordItemProps {
   readonly record: ShownRecord;
   /** The whole record is shown from the start. */
   readonly isOpen: boolean;
+  /** Its address. A snapshot has none. */
+  readonly href?: string | undefined;
 }
 
 /** A record as one line, which opens to show the whole record. */
-export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
+export function RecordItem({ record, isOpen: isOpenAtFirst, href }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
   // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
   return useMemo(
@@ -31,7 +33,7 @@ export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
             </Time>
             <code>{record.text.slice(0, lineMax)}</code>
           </summary>
-          {isOpen && <Whole record={record} comesIntoView={!isOpenAtFirst} />}
+          {isOpen && <Whole record={record} href={href} comesIntoView={!isOpenAtFirst} />}
         </details>
       </li>
     ),
@@ -39,12 +41,11 @@ export function RecordItem({ record, isOpen: isOpenAtFirst }: RecordItemProps) {
   );
 }
 
-interface WholeProps {
-  readonly record: ShownRecord;
+interface WholeProps extends Omit<RecordItemProps, "isOpen"> {
   readonly comesIntoView: boolean;
 }
 
-function Whole({ record, comesIntoView }: WholeProps) {
+function Whole({ record, href, comesIntoView }: WholeProps) {
   const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers);
@@ -77,6 +78,7 @@ function Whole({ record, comesIntoView }: WholeProps) {
         <button type="button" onClick={() => save(record)}>
           Save
         </button>
+        {href && <a href={href}>Link to this record</a>}
       </div>
     </div>
   );

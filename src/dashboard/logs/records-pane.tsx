@@ -1,28 +1,42 @@
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isProblem } from "../../client/errors.ts";
-import type { Log } from "../../client/log.ts";
-import type { LogDescription } from "../../client/log-description.ts";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Position } from "../../client/reading.ts";
 import { count } from "../../client/wording/text.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { useClusterState } from "../cluster-state.tsx";
-import { useSession } from "../session.ts";
+import { recordHref, useSession } from "../session.ts";
 import { Check, Failure, submitTo } from "../widgets.tsx";
-import { contains, RecordItem, type ShownRecord, shownOf } from "./record-item.tsx";
+import { contains, RecordItem } from "./record-item.tsx";
+import { pageSize, type RecordsView } from "./records.ts";
+import { SearchProgress, useSearch } from "./search.tsx";
 
-/** The records of a log: as they come, or from any position. */
-export function RecordsPane(view: RecordsView) {
+interface RecordsPaneProps {
+  readonly reading: RecordsView;
+  /** The record in the address; null: there is none. */
+  readonly linked: number | null;
+}
+
+/** The records of a log: as they come, from any position, or those that a search has found. */
+export function RecordsPane({ reading, linked }: RecordsPaneProps) {
   const [filter, setFilter] = useState("");
   const [isOpen, setOpen] = useState(false);
-  const { kind, records, error, isClosed, go } = view;
-  const isLive = kind === "live";
-  const shown = filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
-  const list = useScrolling(records, kind !== "page");
+  const { kind, records, error, isClosed, description } = reading;
+  const search = useSearch(description, filter.toLowerCase());
+  const { result } = search;
+  const go: RecordsView["go"] = (viewport) => {
+    if (result !== null) setFilter("");
+    reading.go(viewport);
+  };
+  const view = { ...reading, go };
+  const isLive = kind === "live" && result === null;
+  const filtered =
+    filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
+  const shown = result?.matches ?? filtered;
+  const list = useScrolling(result ? result.matches[0] : records, kind !== "page" && result === null);
   return (
     <section class="box pane" aria-labelledby="records">
       <div class="row tools">
         <h2 id="records">Records</h2>
-        <State {...view} />
+        {result ? <span class="state">newest match first</span> : <State {...view} />}
         <button
           type="button"
           onClick={() => go({ kind: isLive ? "paused" : "live" })}
@@ -30,33 +44,48 @@ export function RecordsPane(view: RecordsView) {
         >
           {isLive ? "Pause" : "Follow"}
         </button>
-        <Paging {...view} />
+        {result === null && <Paging {...view} />}
       </div>
       <div class="row tools">
-        {" "}
-        <input
-          type="search"
-          aria-label="Show only those of these records that contain"
-          placeholder="Filter"
-          value={filter}
-          onInput={({ currentTarget }) => setFilter(currentTarget.value)}
-        />
-        <span class="soft" role="status">
-          {filter !== "" && `${shown.length} of ${count(records.length, "record")}`}
-        </span>
+        <form id="search" class="filter" onSubmit={submitTo(search.start)}>
+          <input
+            type="search"
+            aria-label="Show only the records that contain"
+            placeholder="Search"
+            required
+            value={filter}
+            onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+          />
+        </form>
         <Check label="Open all" type="checkbox" checked={isOpen} onChange={() => setOpen(!isOpen)} />
         <GoTo {...view} />
       </div>
-      <Failure of={error} />
+      {result && <SearchProgress {...search} result={result} />}
+      {result === null && filter !== "" && (
+        <div class="row tools found">
+          <span class="state" role="status">
+            {shown.length} of {count(records.length, "loaded record")}
+          </span>
+          <button type="submit" form="search" class="primary">
+            Search the whole log
+          </button>
+        </div>
+      )}
+      <Failure of={result?.error ?? error} />
       <div class="records" ref={list}>
         {shown.length > 0 ? (
           <ol>
             {shown.map((record) => (
-              <RecordItem key={record.seq} record={record} isOpen={isOpen} />
+              <RecordItem
+                key={record.seq}
+                record={record}
+                isOpen={isOpen || record.seq === linked}
+                href={recordHref(description.name, record.seq)}
+              />
             ))}
           </ol>
         ) : (
-          <p class="soft">{emptyText(view, filter)}</p>
+          <p class="soft">{result ? `No searched record contains “${filter}”.` : emptyText(view, filter)}</p>
         )}
       </div>
     </section>
@@ -64,10 +93,10 @@ export function RecordsPane(view: RecordsView) {
 }
 
 /**
- * Scrolls the list. A page begins at its top. A followed log begins at its end, and stays there while it grows, unless the
- * person has scrolled away.
+ * Scrolls the list when `content` changes. A page begins at its top. A followed log begins at its end, and
+ * stays there while it grows, unless the person has scrolled away.
  */
-function useScrolling(records: readonly unknown[], isFollowed: boolean) {
+function useScrolling(content: unknown, isFollowed: boolean) {
   const list = useRef<HTMLDivElement>(null);
   const wasFollowed = useRef(false);
   // The scroll position before this change is drawn.
@@ -78,7 +107,7 @@ function useScrolling(records: readonly unknown[], isFollowed: boolean) {
     if (!isFollowed) list.current.scrollTop = 0;
     else if (isAtEnd || !wasFollowed.current) list.current.scrollTop = list.current.scrollHeight;
     wasFollowed.current = isFollowed;
-  }, [records]);
+  }, [content]);
   return list;
 }
 
@@ -148,120 +177,4 @@ function positionIn(text: string): Position | null {
   const time = instantOf(date === undefined ? text.trim() : `${date}T${clock}Z`);
   if (time === null) return null;
   return { time: date === undefined ? time : Date.parse(`${date}T${clock}`) };
-}
-
-/** How many records a page has, and how many older ones are shown with the live ones. */
-const pageSize = 100;
-/** The most live records and characters that are kept. The last record always stays. */
-const live = { records: 250, characters: 16_777_216 };
-/** About how many stored bytes are loaded when the person begins to follow a log. */
-const beginBytes = 2_097_152;
-/** How long live records are collected before they appear, ms. */
-const flushMs = 200;
-
-/** What is shown: the end of the log as it grows, that end while it is paused, or a page at another position. */
-type Viewport = { readonly kind: "live" | "paused" } | PageViewport;
-
-interface PageViewport {
-  readonly kind: "page";
-  readonly from: Position;
-  readonly until?: number;
-}
-
-interface Shown {
-  readonly records: readonly ShownRecord[];
-  /** The answer to the last move has come. */
-  readonly isLoaded: boolean;
-  /** The log is closed, and all of it was read. */
-  readonly isClosed: boolean;
-  readonly error: unknown;
-}
-
-/** Shows a change of the records, or of their state. */
-type Show = (part: Partial<Shown>) => void;
-
-const notLoaded = { isLoaded: false, isClosed: false, error: undefined };
-
-interface RecordsView extends Shown {
-  readonly kind: Viewport["kind"];
-  /** The description of the log, updated from the live records. */
-  readonly description: LogDescription;
-  readonly go: (viewport: Viewport) => void;
-}
-
-/** The records of a log that a person reads, and the moves to other records. Any node serves them, even without a leader. */
-export function useRecords(log: Log, description: LogDescription): RecordsView {
-  const [viewport, setViewport] = useState<Viewport>({ kind: "live" });
-  const [shown, setShown] = useState<Shown>({ records: [], ...notLoaded });
-  useEffect(() => {
-    if (viewport.kind === "paused") return;
-    const stop = new AbortController();
-    const show: Show = (part) => {
-      if (!stop.signal.aborted) setShown((before) => ({ ...before, ...part, isLoaded: true }));
-    };
-    setShown((before) => ({ ...before, ...notLoaded }));
-    const reading =
-      viewport.kind === "page"
-        ? readViewport(log, viewport, stop.signal, show)
-        : followEnd(log, firstCount(description), stop.signal, show);
-    reading.catch((error) => show({ error }));
-    return () => stop.abort();
-  }, [log.name, viewport]);
-  return { ...shown, kind: viewport.kind, description: withUpdates(description, shown), go: setViewport };
-}
-
-/** Updates a description from the live records, which are newer than the last poll. */
-function withUpdates(log: LogDescription, { records, isClosed }: Shown): LogDescription {
-  const { seq, timestamp } = records.at(-1) ?? { seq: -1, timestamp: 0 };
-  return {
-    ...log,
-    tail: Math.max(log.tail, seq + 1),
-    timestamp: Math.max(log.timestamp, timestamp),
-    closed: log.closed || isClosed,
-  };
-}
-
-/** How many of the last records are loaded when the person begins to follow a log: fewer if they are large. */
-function firstCount({ bytes, earliest, tail }: LogDescription): number {
-  const average = bytes / Math.max(1, tail - earliest);
-  return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));
-}
-
-async function followEnd(log: Log, length: number, signal: AbortSignal, show: Show): Promise<void> {
-  const last: ShownRecord[] = [];
-  let characters = 0;
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const flush = (): void => {
-    timer = undefined;
-    show({ records: [...last] });
-  };
-  try {
-    for await (const record of log.tail({ from: { last: length }, consistency: "local", signal })) {
-      const shown = shownOf(record);
-      last.push(shown);
-      characters += shown.text.length;
-      while (last.length > 1 && (last.length > live.records || characters > live.characters))
-        characters -= last.shift()?.text.length ?? 0;
-      timer ??= setTimeout(flush, flushMs);
-    }
-    show({ records: last, isClosed: true });
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-async function readViewport(
-  log: Log,
-  { from, until }: PageViewport,
-  signal: AbortSignal,
-  show: Show,
-): Promise<void> {
-  const range = until === undefined ? {} : { until };
-  const options = { limit: pageSize, consistency: "local", signal, ...range } as const;
-  const page = await log.page({ ...options, from }).catch((error) => {
-    // These records are trimmed, so show the earliest ones that remain.
-    if (isProblem(error, "trimmed")) return log.page(options);
-    throw error;
-  });
-  show({ records: page.records.map(shownOf) });
 }

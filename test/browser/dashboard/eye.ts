@@ -38,12 +38,13 @@ export function remarks(): string[] {
     const outside = beyond(rect, { left: 0, right: clientWidth, top, bottom });
     let canScroll = false;
     for (const box of ancestorsOf(element)) {
-      const { overflowX, overflowY, textOverflow, display } = getComputedStyle(box);
+      const { overflowX, overflowY, textOverflow, webkitLineClamp, display } = getComputedStyle(box);
       if (box === document.body || display === "inline" || display === "contents") continue;
       const { x, y } = beyond(rect, box.getBoundingClientRect());
-      const isShortened = overflowX === "hidden" && textOverflow === "ellipsis";
+      const isShortened =
+        overflowX === "hidden" && ((x && textOverflow === "ellipsis") || (y && webkitLineClamp !== "none"));
       // The whole text is in what opens, or in the title.
-      if (x && isShortened && box.closest("summary, [title]") !== null) return null;
+      if (isShortened && box.closest("summary, [title]") !== null) return null;
       if (x) return `is beyond the side of its ${box.tagName.toLowerCase()}`;
       const hasBar = box instanceof HTMLElement && box.offsetWidth - box.clientWidth > 8;
       canScroll ||= /auto|scroll/.test(overflowY) && hasBar;

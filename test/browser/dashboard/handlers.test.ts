@@ -96,11 +96,33 @@ test("errors open to their stacks, and dead letters are dismissed and retried, o
   await page.close();
 });
 
+test("a failing handler is listed first, the warning links to it, and a chart follows its lag", async () => {
+  const { page } = await openView(browser, cluster.url, "handlers");
+  await expect.poll(() => page.locator("article h2 a").allTextContents()).toEqual(["invoicing", "audit"]);
+  const banner = page.locator(".banner");
+  expect(await banner.innerText()).toBe(
+    "The handler invoicing is failing in 1 log, and keeps trying. What to do",
+  );
+  await banner.getByRole("link", { name: "invoicing" }).click();
+  const chart = page.getByRole("figure");
+  await log("sales/3").append([{ json: 1 }, { json: 2 }]);
+  await chart.filter({ hasText: "highest 3 records 3" }).waitFor();
+  await page.getByRole("link", { name: "record 0" }).click();
+  expect(await page.locator(".records pre").textContent()).toBe("-1");
+  await act(page.getByRole("article", { name: "invoicing" }), "Replay", (dialog) =>
+    dialog.getByLabel("From record").fill("1"),
+  );
+  await page.goBack();
+  await chart.filter({ hasText: "highest 3 records 0" }).waitFor();
+  await page.close();
+});
+
 test("a handler that is no longer in the code is deleted", async () => {
   await cluster.stop();
   await withCluster({ data: join(cluster.directory, "data"), nodes: 3, port: 0 }, async ({ url }) => {
     const { page } = await openView(browser, url, "handlers");
-    await act(page.getByRole("article").filter({ hasText: "removed" }), "Delete");
+    for (const name of ["audit", "invoicing"])
+      await act(page.getByRole("article", { name }).filter({ hasText: "removed" }), "Delete");
     await page.getByText("There are no handlers.").waitFor();
     await page.close();
   });

@@ -119,7 +119,7 @@ describe("the records of a log", () => {
     await page.setViewportSize(sizes[1]);
     await page.reload();
     await record(249).waitFor();
-    await page.getByText("As of").waitFor();
+    await page.getByText("Handlers and consumers of this log").waitFor();
     expect(await page.locator(".records").evaluate(belowPx)).toBeLessThan(10);
   });
 
@@ -162,8 +162,8 @@ describe("the records of a log", () => {
   });
 
   test("are filtered by what they contain", async () => {
-    await page.getByLabel("Show only those of these records that contain").fill("T24");
-    await page.getByText("10 of 100 records").waitFor();
+    await page.getByLabel("Show only the records that contain").fill("T24");
+    await page.getByText("10 of 100 loaded records").waitFor();
     expect(await shown()).toBe(10);
   });
 });

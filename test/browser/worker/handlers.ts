@@ -2,6 +2,9 @@ import { client, handle, NonRetryableError } from "../../../src/index.ts";
 
 export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 
+// It never fails, and is first by its name.
+handle("audit", { logs: "sales/*" }, () => {});
+
 // A sale of 0 is bad until the log `free` exists. A sale below 0 keeps failing.
 handle<number>("invoicing", { logs: "sales/*", retryDelay: "10m" }, async ({ json }, { emit }) => {
   if (json < 0) throw new Error("The bank answered 503");

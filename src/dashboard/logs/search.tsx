@@ -1,0 +1,119 @@
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { isProblem } from "../../client/errors.ts";
+import type { Log } from "../../client/log.ts";
+import type { LogDescription } from "../../client/log-description.ts";
+import { count } from "../../client/wording/text.ts";
+import { useSession } from "../session.ts";
+import { contains, type ShownRecord, shownOf } from "./record-item.tsx";
+
+/** How many records a search reads in one step. */
+const stepSize = 1_000;
+/** The most matches and characters that are kept. One match always fits. */
+const kept = { matches: 100, characters: 16_777_216 };
+
+/** How far a search is. It goes from `tail` back to `earliest`. */
+interface Result extends Pick<LogDescription, "earliest" | "tail"> {
+  /** The newest first. */
+  readonly matches: readonly ShownRecord[];
+  /** The records before this one are not searched yet. */
+  readonly before: number;
+  /** `full`: the next match did not fit. */
+  readonly status: "running" | "stopped" | "full" | "done";
+  readonly error?: unknown;
+}
+
+interface Search {
+  /** Null: no search for this text has begun. */
+  readonly result: Result | null;
+  readonly start: () => void;
+  readonly stop: () => void;
+  /** Goes on where the search has ended. A full list of matches is replaced. */
+  readonly resume: () => void;
+}
+
+/** A search of a whole log for `text`, which is in lower case. Another text ends it. */
+export function useSearch({ name, earliest, tail }: LogDescription, text: string): Search {
+  const log = useSession().client.log(name);
+  const [result, setResult] = useState<Result | null>(null);
+  const running = useRef<AbortController | null>(null);
+  useLayoutEffect(() => {
+    setResult(null);
+    return () => running.current?.abort();
+  }, [text]);
+
+  const run = async (from: Omit<Result, "status">): Promise<void> => {
+    running.current?.abort();
+    running.current = new AbortController();
+    const { signal } = running.current;
+    let last: Result = { ...from, status: "running", error: undefined };
+    while (!signal.aborted) {
+      setResult(last);
+      if (last.status !== "running") return;
+      try {
+        last = await step(log, text, last, signal);
+      } catch (error) {
+        last = { ...last, status: "stopped", error };
+      }
+    }
+  };
+  return {
+    result,
+    start: () => run({ earliest, tail, before: tail, matches: [] }),
+    resume: () => result && run(result.status === "full" ? { ...result, matches: [] } : result),
+    stop() {
+      running.current?.abort();
+      setResult((last) => (last?.status === "running" ? { ...last, status: "stopped" } : last));
+    },
+  };
+}
+
+/** Searches the next older records. */
+async function step(log: Log, text: string, last: Result, signal: AbortSignal): Promise<Result> {
+  if (last.before <= last.earliest) return { ...last, status: "done" };
+  const options = { consistency: "local", signal } as const;
+  const from = Math.max(last.earliest, last.before - stepSize);
+  const matches = [...last.matches];
+  let dropped: ShownRecord | undefined;
+  try {
+    // A log is read forwards, so each match goes in front of the others of this step.
+    for await (const record of log.read({ ...options, from, until: last.before })) {
+      const shown = shownOf(record);
+      if (!contains(shown, text)) continue;
+      matches.splice(last.matches.length, 0, shown);
+      while (!fits(matches)) dropped = matches.pop();
+    }
+  } catch (error) {
+    if (!isProblem(error, "trimmed")) throw error;
+    const { earliest } = await log.describe(options);
+    if (earliest <= last.earliest) throw error;
+    return { ...last, earliest: Math.min(earliest, last.before) };
+  }
+  if (dropped === undefined) return { ...last, matches, before: from };
+  return { ...last, matches, before: dropped.seq + 1, status: "full" };
+}
+
+function fits(matches: readonly ShownRecord[]): boolean {
+  const characters = matches.reduce((sum, { text }) => sum + text.length, 0);
+  return matches.length <= (characters > kept.characters ? 1 : kept.matches);
+}
+
+/** Says how far a search is, and stops or resumes it. */
+export function SearchProgress({ result, stop, resume }: Search & { readonly result: Result }) {
+  const { matches, earliest, tail, before, status } = result;
+  const searched = status === "done" ? "all" : `${(tail - before).toLocaleString("en")} of`;
+  return (
+    <div class="row tools found">
+      <span class="state" role="status">
+        {matches.length} found. Searched {searched} {count(tail - earliest, "record")}.
+      </span>
+      {status !== "done" && (
+        <>
+          <progress aria-label="Searched records" value={tail - before} max={tail - earliest} />
+          <button type="button" onClick={status === "running" ? stop : resume}>
+            {{ running: "Stop", stopped: "Continue", full: "Older matches" }[status]}
+          </button>
+        </>
+      )}
+    </div>
+  );
+}
