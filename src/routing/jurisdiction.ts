@@ -1,7 +1,8 @@
 import { firstSlotOf } from "../core/log/slot.ts";
 import { Problem } from "../protocol/http/problem.ts";
-import { type Env, isLocal } from "../protocol/platform/env.ts";
-import { isJurisdiction, type Jurisdiction, regionsWithin } from "../protocol/platform/regions.ts";
+import type { Env } from "../protocol/platform/env.ts";
+import { jurisdictionOf } from "../protocol/platform/placement.ts";
+import { isLocal } from "../protocol/platform/vars.ts";
 import { eraseNode, jurisdictionAt } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 
@@ -9,36 +10,6 @@ type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 
 /** The bindings that lead to the nodes. */
 export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES">;
-
-/** The variable `TIMBERLINE_JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
-export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {
-  if (text === "") return null;
-  if (isJurisdiction(text)) return text;
-  const known = Object.keys(regionsWithin).join(", ");
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_JURISDICTION is "${text}"; it must be empty, or one of ${known}.`,
-  );
-}
-
-/** Throws a problem of this kind if a region is outside the jurisdiction. `source` is what has named the regions. */
-export function assertWithin(
-  env: Vars,
-  regions: readonly string[],
-  source: string,
-  kind: "misconfigured" | "invalid-body",
-): void {
-  const jurisdiction = jurisdictionOf(env);
-  if (jurisdiction === null) return;
-  const allowed: readonly string[] = regionsWithin[jurisdiction];
-  const outside = regions.find((region) => !allowed.includes(region));
-  if (outside === undefined) return;
-  const how = `Use only ${allowed.join(" and ")}; a region may have several nodes.`;
-  throw new Problem(
-    kind,
-    `${source} names "${outside}", which is outside the jurisdiction ${jurisdiction}. ${how}`,
-  );
-}
 
 /** The nodes, in the jurisdiction. Throws the problem `misconfigured`. */
 export function nodesOf(env: NodesEnv): DurableObjectNamespace {

@@ -1,9 +1,10 @@
 import { firstSlotOf, SLOTS, shardIdAt, shardNameAt, shardsMax } from "../core/log/slot.ts";
+import { NODES_MAX } from "../protocol/platform/placement.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { eraseJurisdictionRecords, nodesOf } from "./jurisdiction.ts";
-import { NODES_MAX, recordAddressOf, type Shard, shardOf } from "./shard.ts";
+import { recordAddressOf, type Shard, shardOf } from "./shard.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */

@@ -1,12 +1,13 @@
 import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
+import { NODES_MAX } from "../protocol/platform/placement.ts";
 import type { AccountLimit } from "../protocol/transport/account-limit.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { NODES_MAX, recordAddressOf, type Shard } from "./shard.ts";
+import { recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
 /** A node's status, or why there is none. `absent`: the node belongs to no shard. */

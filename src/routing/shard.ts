@@ -1,15 +1,11 @@
-import { clusterNameOf, SLOTS, shardCounts, shardNameAt } from "../core/log/slot.ts";
+import { clusterNameOf, SLOTS, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
-import { Problem } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { isRegion, neighbourOf } from "../protocol/platform/regions.ts";
+import { configuredShards, regionsOf } from "../protocol/platform/placement.ts";
+import { neighbourOf } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import { assertWithin } from "./jurisdiction.ts";
-
-/** The most nodes of a shard. At its bootstrap their number is odd. */
-export const NODES_MAX = 7;
 
 /**
  * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for the whole cluster. At
@@ -52,14 +48,6 @@ export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAdd
 /** The number of shards, as a node's identity has it. */
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
-/** Whether a shard can have this many nodes. */
-export function isShardSize(size: number): boolean {
-  return size % 2 === 1 && size <= NODES_MAX;
-}
-
-/** The regions of the cluster, if the variable `TIMBERLINE_REGIONS` is not set. */
-const regionsByDefault = "wnam,enam,weur";
-
 /**
  * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
  * they start.
@@ -72,34 +60,7 @@ export function setOwnRegions(regions: readonly string[]): void {
 }
 
 /** The regions of the cluster. Throws the problem `misconfigured`. */
-export function ownRegions(env: Env): readonly string[] {
-  const regions =
-    regionsInCode ?? (env.TIMBERLINE_REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
-  const unknown = regions.find((region) => !isRegion(region));
-  if (unknown !== undefined)
-    throw new Problem(
-      "misconfigured",
-      `TIMBERLINE_REGIONS names "${unknown}", which is not a location hint.`,
-    );
-  if (!isShardSize(regions.length)) {
-    throw new Problem(
-      "misconfigured",
-      `TIMBERLINE_REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
-    );
-  }
-  assertWithin(env, regions, "TIMBERLINE_REGIONS", "misconfigured");
-  return regions;
-}
-
-/** How many shards the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
-function configuredShards({ TIMBERLINE_SHARDS = "" }: Env): number {
-  const shards = shardCounts.find((count) => String(count) === (TIMBERLINE_SHARDS.trim() || "1"));
-  if (shards !== undefined) return shards;
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_SHARDS is "${TIMBERLINE_SHARDS}"; it must be one of ${shardCounts.join(", ")}.`,
-  );
-}
+export const ownRegions = (env: Env): readonly string[] => regionsOf(env, regionsInCode);
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 

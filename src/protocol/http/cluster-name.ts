@@ -1,11 +1,9 @@
-import type { Env } from "../platform/env.ts";
+import type { Vars } from "../platform/vars.ts";
 import { Problem } from "./problem.ts";
 
 /** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
-
-type Vars = Pick<Env, "TIMBERLINE_CLUSTER">;
 
 const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER.trim() || "main";
 

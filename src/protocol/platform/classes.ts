@@ -22,7 +22,7 @@ export const noSqlite =
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
 
-export function assertSqlite({ storage }: DurableObjectState): void {
+export function assertSqlite({ storage }: { storage: { sql: { databaseSize: number } } }): void {
   try {
     void storage.sql.databaseSize;
   } catch (error) {

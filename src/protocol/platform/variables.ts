@@ -1,7 +1,9 @@
+import { isLoopback } from "../http/origins.ts";
 import { Problem } from "../http/problem.ts";
-import type { Env } from "./env.ts";
 import { oneOf, optionsFrom } from "./node-options.ts";
 import { isRegion } from "./regions.ts";
+import type { Vars } from "./vars.ts";
+import { isLocal } from "./vars.ts";
 
 const switches = ["TIMBERLINE_TRACE", "TIMBERLINE_MCP", "TIMBERLINE_PUBLIC_LOGS"];
 const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
@@ -10,7 +12,7 @@ const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
  * Checks the variables that a request does not read itself. A bad one would stop the nodes, or do nothing,
  * without a word to the caller. Throws the problem `misconfigured`.
  */
-export function checkVariables(env: Env): void {
+export function checkVariables(env: Vars): void {
   for (const [name, value] of Object.entries(env))
     if (name.startsWith("TIMBERLINE_") && value !== undefined) checkType(name, value);
   const unknown = optionsFrom(env).leaderRegions.find((region) => !isRegion(region));
@@ -34,9 +36,44 @@ function checkType(name: string, value: unknown): void {
 const keptMax = 900;
 
 /** The variable `TIMBERLINE_BACKUPS_KEEP`. Throws the problem `misconfigured`. */
-export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Env): number {
+export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): number {
   const kept = Number(text);
   if (Number.isSafeInteger(kept) && kept > 0 && kept <= keptMax) return kept;
   const detail = `TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`;
   throw new Problem("misconfigured", detail);
+}
+
+/** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
+export function keysUrlOf(env: Vars): string | null {
+  if (!env.TIMBERLINE_JWKS_URL) return null;
+  const url = checkedUrl(env.TIMBERLINE_JWKS_URL, isLocal(env));
+  if (env.TIMBERLINE_JWT_ISSUER || env.TIMBERLINE_JWT_AUDIENCE) return url;
+  const why = "without them a token that the provider issued for another application would be accepted";
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_JWKS_URL needs TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER: ${why}.`,
+  );
+}
+
+/** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
+function checkedUrl(text: string, isOnOwnMachine: boolean): string {
+  const url = URL.parse(text);
+  const isSafe =
+    url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
+  if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
+  const but = isOnOwnMachine ? ", or http: of this machine" : "";
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_JWKS_URL must be a URL of https:${but}, without a user or password.`,
+  );
+}
+
+/** The variable `TIMBERLINE_LOG_REQUESTS`. Throws the problem `misconfigured`. */
+export function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Vars): number {
+  const share = Number(text);
+  if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;
+  throw new Problem(
+    "misconfigured",
+    `TIMBERLINE_LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`,
+  );
 }

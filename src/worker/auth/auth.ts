@@ -9,11 +9,13 @@ import {
   type Permissions,
 } from "../../protocol/auth/grant.ts";
 import { Problem } from "../../protocol/http/problem.ts";
-import { type Env, isLocal, isOpen } from "../../protocol/platform/env.ts";
+import { type Env, isOpen } from "../../protocol/platform/env.ts";
+import { keysUrlOf } from "../../protocol/platform/variables.ts";
+import { isLocal } from "../../protocol/platform/vars.ts";
 import { withoutForeignCookie } from "../http/origins.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from "./credential.ts";
-import { CLOCK_TOLERANCE_S, keysUrlOf, unauthorized, verified } from "./signed-token.ts";
+import { CLOCK_TOLERANCE_S, unauthorized, verified } from "./signed-token.ts";
 
 /**
  * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,

@@ -1,7 +1,6 @@
 import { decodeProtectedHeader, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from "jose";
 import { Problem } from "../../protocol/http/problem.ts";
-import { type Env, isLocal } from "../../protocol/platform/env.ts";
-import { isLoopback } from "../http/origins.ts";
+import type { Env } from "../../protocol/platform/env.ts";
 import { providerKeys } from "./provider-keys.ts";
 
 /** How far the issuer's clock may be off, s. */
@@ -71,31 +70,6 @@ function reasonOf(error: unknown): string {
   if (error instanceof errors.JWKSMultipleMatchingKeys)
     return "The token does not say (`kid`) which of the identity provider's keys it is signed by.";
   return "The token is not valid.";
-}
-
-/** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
-export function keysUrlOf(env: Env): string | null {
-  if (!env.TIMBERLINE_JWKS_URL) return null;
-  const url = checkedUrl(env.TIMBERLINE_JWKS_URL, isLocal(env));
-  if (env.TIMBERLINE_JWT_ISSUER || env.TIMBERLINE_JWT_AUDIENCE) return url;
-  const why = "without them a token that the provider issued for another application would be accepted";
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_JWKS_URL needs TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER: ${why}.`,
-  );
-}
-
-/** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
-function checkedUrl(text: string, isOnOwnMachine: boolean): string {
-  const url = URL.parse(text);
-  const isSafe =
-    url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
-  if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
-  const but = isOnOwnMachine ? ", or http: of this machine" : "";
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_JWKS_URL must be a URL of https:${but}, without a user or password.`,
-  );
 }
 
 /** The problem for a request without an accepted token (RFC 6750 §3). */

@@ -1,7 +1,7 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
 import { cors } from "hono/cors";
+import { type Origins, originsOf } from "../../protocol/http/origins.ts";
 import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
-import { type Origins, originsOf } from "./origins.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /** How long a preflight's answer may be kept, s. */

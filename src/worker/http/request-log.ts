@@ -1,6 +1,6 @@
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
-import type { Env } from "../../protocol/platform/env.ts";
+import { loggedShare } from "../../protocol/platform/variables.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
@@ -24,15 +24,6 @@ async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Prom
   // Without the query, which can hold a token.
   const what = { method, path, status: c.res.status, outcome, duration_ms: Date.now() - beganAt };
   console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
-}
-
-function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Pick<Env, "TIMBERLINE_LOG_REQUESTS">): number {
-  const share = Number(text);
-  if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`,
-  );
 }
 
 /** Which trace a request belongs to (W3C Trace Context §3.2), and the request's own id in that trace. */

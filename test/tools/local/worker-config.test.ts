@@ -21,9 +21,7 @@ const configurations = globSync([
 );
 
 test.each(configurations)("$file has the settings that Timberline needs on Cloudflare", ({ text }) => {
-  expect(text).toMatch(
-    /^compatibility_flags = .*"enable_request_signal", "global_fetch_strictly_public", "no_web_socket_compression"/m,
-  );
+  expect(text).toMatch(/^compatibility_flags = .*"enable_request_signal", "no_web_socket_compression"/m);
   expect(text).toContain('code_update_strategy = { mode = "deferred", max_delay = 30 }');
   for (const [, name] of text.matchAll(/^class_name = "(\w+)"/gm))
     expect(text).toContain(`\n${name} = { type = "durable-object", storage = "sqlite" }`);

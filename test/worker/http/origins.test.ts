@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { includesOrigin, originsOf } from "../../../src/worker/http/origins.ts";
+import { includesOrigin, originsOf } from "../../../src/protocol/http/origins.ts";
 import { Harness, problem } from "../api/harness.ts";
 
 const read = (text: string) => originsOf({ TIMBERLINE_CORS_ORIGINS: text });

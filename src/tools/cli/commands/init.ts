@@ -2,6 +2,7 @@ import { argument, basePathOption, command, option } from "../command.ts";
 import { Failure } from "../failure.ts";
 import { answer, quoted, styled } from "../output.ts";
 import { makeProject, packIfNeeded } from "../project.ts";
+import type { Change } from "../setup/draft.ts";
 import type { Finding } from "../setup/inspect.ts";
 
 export const init = command({
@@ -25,68 +26,71 @@ export const init = command({
     }
 
     const { draft, findings } = project;
-    const obstacles = findings.filter(({ diff, isWarning }) => diff === null && !isWarning);
+    const unfixed = findings.filter(({ isFixed }) => !isFixed);
+    const obstacles = unfixed.filter(({ isWarning }) => !isWarning);
     if (obstacles.length > 0) {
       const headline = "Nothing was written. Change this by hand, and run `timberline init` again:";
       throw new Failure([headline, ...obstacles.map(findingText)].join("\n\n"));
     }
+    const changes = draft.changes();
     if (!isDryRun) {
-      if (addsDependency(findings)) packIfNeeded(directory);
+      if (addsDependency(changes)) packIfNeeded(directory);
       draft.save();
     }
-    await answer({ directory, path, isDryRun, findings, ...describeEntry(project) }, reportText);
+    await answer({ directory, path, isDryRun, changes, unfixed, ...describeEntry(project) }, reportText);
   },
 });
 
 interface Report {
   readonly path: string;
   readonly isDryRun: boolean;
-  readonly findings: readonly Finding[];
+  readonly changes: readonly Change[];
+  readonly unfixed: readonly Finding[];
   readonly entry: string;
   readonly usesHono: boolean;
   readonly isMounted: boolean;
 }
 
-const addsDependency = (findings: readonly Finding[]) => findings.some(({ file }) => file === "package.json");
+const addsDependency = (changes: readonly Change[]) => changes.some(({ file }) => file === "package.json");
 
 const findingText = ({ file, lines }: Finding): string => `${file}: ${lines.join("\n  ")}`;
 
 function reportText(report: Report): string {
-  const { findings, isDryRun } = report;
-  const changed = new Set(findings.filter(({ diff }) => diff !== null).map(({ file }) => file));
-  const paragraphs = [...changed].map((file) => changesText(file, findings));
-  if (changed.size === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
-  paragraphs.push(...findings.filter(({ diff }) => diff === null).map(findingText));
-  if (findings.some(({ diff }) => diff?.some((line) => line.includes("run_worker_first"))))
+  const { changes, unfixed, isDryRun } = report;
+  const paragraphs = changes.map(changeText);
+  if (changes.length === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
+  paragraphs.push(...unfixed.map(findingText));
+  if (changes.some(({ diff }) => diff.some((line) => line.includes("run_worker_first"))))
     paragraphs.push(
       "Only the paths in run_worker_first reach your Worker. Check that it has all your routes.",
     );
   if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
 
-  if (addsDependency(findings)) paragraphs.push("Install the new dependency: npm install");
+  if (addsDependency(changes)) paragraphs.push("Install the new dependency: npm install");
   if (!report.isMounted) paragraphs.push(mountText(report));
   return paragraphs.join("\n\n");
 }
 
-function changesText(file: string, findings: readonly Finding[]): string {
-  const lines = findings.flatMap((one) => (one.file === file ? (one.diff ?? []) : []));
-  const coloured = lines.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
+function changeText({ file, diff }: Change): string {
+  const coloured = diff.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
   return [styled("bold", file), ...coloured].join("\n");
 }
 
 function mountText({ path, entry, usesHono }: Report): string {
   const mount = usesHono
     ? `app.route("${path}", timberline());`
-    : `const log = timberline({ basePath: "${path}" });
+    : `const api = timberline({ basePath: "${path}" });
 
   // At the start of fetch(request, env, ctx):
-  if (\`\${new URL(request.url).pathname}/\`.startsWith("${path}/")) return log.fetch(request, env, ctx);`;
+  const { pathname } = new URL(request.url);
+  if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
   return `Your code can now use \`client\` and \`handle\`. For the HTTP API and the dashboard, add to ${entry}:
 
   import { timberline } from "timberline";
   ${mount}
 
-Start your application as usual, open ${path}/ and sign in with TIMBERLINE_ADMIN_TOKEN.
+Start your application as usual, open ${path}/ and sign in with your local TIMBERLINE_ADMIN_TOKEN.
+The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhost:PORT${path}.
 The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
 }
 

@@ -155,8 +155,8 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
   const what = "files";
   if (project.findings.length === 0)
     yield { what, ...well(`${project.file} has all that Timberline needs.`) };
-  for (const { file, lines, isWarning, diff } of project.findings) {
-    const text = `${file}: ${lines.join(" ")}${diff === null ? "" : " (`timberline init` fixes this.)"}`;
+  for (const { file, lines, isWarning, isFixed } of project.findings) {
+    const text = `${file}: ${lines.join(" ")}${isFixed ? " (`timberline init` fixes this.)" : ""}`;
     yield { what, ...(isWarning ? warning(text) : down(text)) };
   }
 }

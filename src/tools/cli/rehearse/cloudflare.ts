@@ -162,7 +162,7 @@ function credentialsIn(printed: string): {
 const trialConfig = {
   main: "worker.js",
   compatibility_date: compatibilityDate,
-  compatibility_flags: ["enable_request_signal", "global_fetch_strictly_public", "no_web_socket_compression"],
+  compatibility_flags: ["enable_request_signal", "no_web_socket_compression"],
   minify: true,
   workers_dev: true,
   preview_urls: false,

@@ -1,8 +1,8 @@
 import type { Environment } from "./config.ts";
 import { type Fault, lacking } from "./draft.ts";
 
-/** From this date on a Worker has `exports`, which Timberline imports. */
-export const oldestDate = "2025-11-17";
+/** The oldest compatibility date with which Timberline was tried. */
+const oldestDate = "2025-04-01";
 
 /** The flags that Timberline needs (decision 37). An application may insist on the opposite, at a risk. */
 const flags = [

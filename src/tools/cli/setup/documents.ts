@@ -13,7 +13,7 @@ export interface Addition {
 
 type Table = Record<string, unknown>;
 
-export const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
+const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
 
 /** A text with more lines at its end. */
 export function withLines(text: string, lines: string): string {
@@ -44,9 +44,12 @@ export function snippetOf(file: string, addition: Addition): string {
 export function withAddition(file: string, text: string, addition: Addition): string | null {
   const wanted = added(parseDocument(file, text), addition);
   const snippet = snippetOf(file, addition);
+  const [header = "", ...keys] = snippet.split("\n");
   const tomlEdits = [
-    // A new table reads best at the end, and a new top-level key must come before all tables.
-    () => (snippet.startsWith("[") ? withLines(text, `\n${snippet}`) : belowDate(text, snippet)),
+    // `patch` would put a new table or key between the next table and its comment, so it comes last.
+    () => withLines(text, `\n${snippet}`),
+    () => below(text, "compatibility_date", snippet),
+    () => below(text, header, keys.join("\n")),
     // Older versions of Wrangler refuse a trailing comma in an inline table.
     () => patch(text, wanted, { trailingComma: false }),
   ];
@@ -61,8 +64,12 @@ export function withAddition(file: string, text: string, addition: Addition): st
   return null;
 }
 
-const belowDate = (text: string, line: string): string =>
-  text.replace(/^compatibility_date\b.*/m, (date) => date + lineEndOf(text) + line);
+/** Inserts lines below the first line that begins with `start`. */
+function below(text: string, start: string, inserted: string): string {
+  const lines = text.split(lineEndOf(text));
+  const at = lines.findIndex((line) => line.startsWith(start));
+  return lines.toSpliced(at + 1, 0, ...inserted.split("\n")).join(lineEndOf(text));
+}
 
 function added(table: Table, { path: [key = "", ...path], ...addition }: Addition): Table {
   const old = table[key];

@@ -20,6 +20,26 @@ export function lacking(file: string, what: string, addition: Addition): Fault {
   return { file, text: `${what} Add:\n${snippet}`, fix: (text) => withAddition(file, text, addition) };
 }
 
+export interface Change {
+  readonly file: string;
+  /** The changed lines, each after `+` or `-`. The lines around them are left out: they may hold secrets. */
+  readonly diff: readonly string[];
+}
+
+/** Fixes only insert text, so one pass finds the old lines. A line that only gains a comma is not shown. */
+function diffOf(before: string, after: string): readonly string[] {
+  const linesOf = (text: string) => text.replaceAll("\t", "  ").split(/\r?\n/).filter(Boolean);
+  const added = (line: string) => `+ ${line.replace(/(?<=_TOKEN=).*/, "(random)")}`;
+  const diff: string[] = [];
+  let rest = linesOf(after);
+  for (const old of linesOf(before)) {
+    const at = rest.findIndex((line) => line.replaceAll(",", "") === old.replaceAll(",", ""));
+    diff.push(...(at < 0 ? [`- ${old}`] : rest.slice(0, at).map(added)));
+    rest = rest.slice(at + 1);
+  }
+  return [...diff, ...rest.map(added)];
+}
+
 /** A project's files, with changes that stay in memory until `save`. Names are relative to `directory`. */
 export class Draft {
   readonly directory: string;
@@ -38,6 +58,12 @@ export class Draft {
   read(file: string): string {
     if (!this.has(file)) return "";
     return this.#changed.get(file) ?? readFileSync(resolve(this.directory, file), "utf8");
+  }
+
+  /** How the draft differs from the files on disk. */
+  changes(): readonly Change[] {
+    const onDisk = new Draft(this.directory);
+    return [...this.#changed].map(([file, text]) => ({ file, diff: diffOf(onDisk.read(file), text) }));
   }
 
   write(file: string, text: string): void {

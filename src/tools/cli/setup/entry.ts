@@ -69,7 +69,12 @@ function ownEntryAdvice(main: string, line: string): string {
 Set \`main\` to a new file worker.ts with these lines:
 import app from "${specifier}";
 ${line}
-export default app;`;
+export default {
+  ...app,
+  fetch(request, env, ctx) {
+    return app.fetch(${main.startsWith("@tanstack/") ? "request" : "request, env, ctx"});
+  },
+} satisfies ExportedHandler<Env>;`;
   if (!main.includes(".svelte-kit")) return advice;
   return `${advice}
 SvelteKit's adapter overwrites the file that \`main\` names. So first copy this configuration to another

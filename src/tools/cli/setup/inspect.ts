@@ -7,7 +7,7 @@ import { parseDocument } from "./documents.ts";
 import { Draft, type Fault, lacking } from "./draft.ts";
 import { codeOf, entryFaults } from "./entry.ts";
 import { bindingFaults, classFaults } from "./objects.ts";
-import { secretFaults, secretName } from "./secret.ts";
+import { secretFaults } from "./secret.ts";
 import { variableFaults } from "./variables.ts";
 
 type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<Fault>;
@@ -27,8 +27,8 @@ export interface Finding {
   readonly file: string;
   readonly lines: readonly string[];
   readonly isWarning: boolean;
-  /** The changed lines, each after `+` or `-`. Null: only the user can fix the fault. */
-  readonly diff: readonly string[] | null;
+  /** Whether the draft has the fix. Otherwise only the user can fix the fault. */
+  readonly isFixed: boolean;
 }
 
 export interface Inspection {
@@ -59,7 +59,7 @@ export function inspectProject(directory: string, basePath: string): Inspection 
       file: fault.file,
       lines: fault.text.split("\n"),
       isWarning: fault.isWarning ?? false,
-      diff: after === null ? null : diffOf(before, after),
+      isFixed: after !== null,
     });
   }
   return { file, hasTimberline, findings, draft };
@@ -110,20 +110,3 @@ const unreadable = (file: string, error: unknown): Fault => ({
   text: `It can't be read: ${describeError(error).trim()}
 Correct it, or see "Set it up by hand" in Timberline's docs/guides/library.md.`,
 });
-
-/** The lines of one edit. It shows no lines around them, because those may hold secrets. */
-function diffOf(before: string, after: string): readonly string[] {
-  const [removed, added] = [before.split(/\r?\n/), after.split(/\r?\n/)];
-  // A line that only gains a comma is not worth showing.
-  const isSame = (at: number) => removed.at(at)?.replaceAll(",", "") === added.at(at)?.replaceAll(",", "");
-  for (const end of [0, -1]) {
-    while (removed.length > 0 && isSame(end)) {
-      removed.splice(end, 1);
-      added.splice(end, 1);
-    }
-  }
-  const shown = added.map((line) => (line.startsWith(`${secretName}=`) ? `${secretName}=(random)` : line));
-  const marked = (sign: string, lines: string[]) =>
-    lines.filter(Boolean).map((line) => `${sign} ${line.replaceAll("\t", "  ")}`);
-  return [...marked("-", removed), ...marked("+", shown)];
-}

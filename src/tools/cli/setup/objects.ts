@@ -1,13 +1,11 @@
+import { classOf } from "../../../protocol/platform/classes.ts";
 import { type Environment, environmentsOf, type Settings } from "./config.ts";
 import { type Draft, type Fault, lacking } from "./draft.ts";
 
-/** Timberline's Durable Object classes, by the names of their bindings. */
-const objects = { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "TimberlineRunner" };
-
-export const classNames: readonly string[] = Object.values(objects);
+export const classNames: readonly string[] = Object.values(classOf);
 
 export function* bindingFaults({ file, path, settings }: Environment): Generator<Fault> {
-  for (const [name, className] of Object.entries(objects)) {
+  for (const [name, className] of Object.entries(classOf)) {
     const binding = settings.durable_objects?.bindings?.find((one) => one.name === name);
     if (binding === undefined) {
       yield lacking(file, `The binding ${name} is missing.`, {

@@ -5,7 +5,7 @@ import { type Environment, environmentsOf } from "./config.ts";
 import { withLines } from "./documents.ts";
 import { type Draft, type Fault, lacking } from "./draft.ts";
 
-export const secretName = "TIMBERLINE_ADMIN_TOKEN";
+const secretName = "TIMBERLINE_ADMIN_TOKEN";
 
 /** The files from which Wrangler takes local secrets: one `.dev.vars` file, or else all `.env` files. */
 function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {

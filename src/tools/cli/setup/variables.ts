@@ -1,4 +1,8 @@
-import { optionsFrom } from "../../../protocol/platform/node-options.ts";
+import { clusterNameFrom } from "../../../protocol/http/cluster-name.ts";
+import { originsOf } from "../../../protocol/http/origins.ts";
+import { configuredShards, jurisdictionOf, regionsOf } from "../../../protocol/platform/placement.ts";
+import { checkVariables, keysUrlOf, loggedShare } from "../../../protocol/platform/variables.ts";
+import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
 import type { Environment } from "./config.ts";
@@ -21,9 +25,31 @@ export function* variableFaults({ file, settings }: Environment): Generator<Faul
       vars[name] = value;
     }
   }
-  try {
-    optionsFrom(vars);
-  } catch (error) {
-    yield { file, text: describeError(error) };
+  const wrong = [...refusals(vars, checks)];
+  for (const text of wrong) yield { file, text };
+  if (wrong.length > 0) return;
+  // These values may be right after all: code can set the regions, and the audience can be a secret.
+  for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
+}
+
+type Check = (vars: Vars) => unknown;
+
+/** The functions with which the Worker reads its variables. Each throws if a value is wrong. */
+const checks: readonly Check[] = [
+  checkVariables,
+  clusterNameFrom,
+  configuredShards,
+  loggedShare,
+  originsOf,
+  (vars) => (vars.TIMBERLINE_REGIONS === undefined ? jurisdictionOf(vars) : regionsOf(vars)),
+];
+
+function* refusals(vars: Vars, all: readonly Check[]): Generator<string> {
+  for (const check of all) {
+    try {
+      check(vars);
+    } catch (error) {
+      yield describeError(error);
+    }
   }
 }

@@ -3,7 +3,7 @@ import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameter
 import { Problem } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { isLocal } from "../../../protocol/platform/env.ts";
+import { isLocal } from "../../../protocol/platform/vars.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";

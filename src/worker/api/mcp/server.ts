@@ -2,9 +2,11 @@
  * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message in each POST, and one
  * answer in JSON. Decision 29 says why no library does this.
  */
+
 import type { Context, Hono } from "hono";
 import type { Grant } from "../../../protocol/auth/grant.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { includesOrigin, originsOf } from "../../../protocol/http/origins.ts";
 import { decodeText, parseJson } from "../../../protocol/http/parse-json.ts";
 import { Problem, problemResponse } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
@@ -14,7 +16,6 @@ import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import { paidBody, workingSets } from "../../http/account.ts";
 import { readBody } from "../../http/body.ts";
-import { includesOrigin, originsOf } from "../../http/origins.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
 import { type AppEnv, executionOf } from "../../http/request-context.ts";
 import { version } from "../service/about.ts";

@@ -84,6 +84,11 @@ test("a comment stays in its line, and new lines are indented like the others", 
   expect(edited).toBe('{\n\t"a": [1], // why\n\t"b": {\n\t\t"c": 2\n\t}\n}');
 });
 
+test("a comment stays above its table", () => {
+  const edited = withAddition("a.toml", "[a]\n\n# why\n[b]\n", { path: ["a", "c"], value: 2 });
+  expect(edited).toBe("[a]\nc = 2\n\n# why\n[b]\n");
+});
+
 test("an edit that would have no effect is refused", () => {
   expect(withAddition("a.json", '{"a":[],"a":[]}', { path: ["a"], value: 1, isItem: true })).toBeNull();
 });
@@ -105,6 +110,9 @@ test.each([
   ["durable_objects.bindings", { durable_objects: { bindings: {} } }],
   ["Environment eu: TIMBERLINE_PLAN", { env: { eu: { vars: { TIMBERLINE_PLAN: "pro" } } } }],
   ["no variable TIMBERLINE_REGION.", { vars: { TIMBERLINE_REGION: "weur" } }],
+  ["odd number", { vars: { TIMBERLINE_REGIONS: "weur,enam" } }],
+  ["outside the jurisdiction", { vars: { TIMBERLINE_JURISDICTION: "eu" } }],
+  ["not an origin", { vars: { TIMBERLINE_CORS_ORIGINS: "shop.example" } }],
   ["must be a string", { vars: { TIMBERLINE_SHARDS: 2 } }],
   ["to everyone", { vars: { TIMBERLINE_LOCAL: "on" } }],
   ["is a secret", { vars: { TIMBERLINE_JWT_SECRET: "x" } }],

@@ -143,6 +143,16 @@ describe("the commands", () => {
     });
   });
 
+  test("a Hono app is told its route, and a line that changes twice is shown once", () => {
+    const project = new Project({
+      "wrangler.toml": 'main = "index.ts"\ncompatibility_date = "2026-10-20"\ncompatibility_flags = ["a"]\n',
+      "index.ts": "export default new Hono();",
+    });
+    const { stdout } = run(project, "init");
+    expect(stdout).toContain('app.route("/api/log", timberline());');
+    expect(stdout.match(/^.(?= compatibility_flags)/gm)).toEqual(["-", "+"]);
+  });
+
   test("init writes nothing if the last file can't be read", () => {
     const project = new Project({ ...config, "package.json": "{" });
     const before = project.files();

@@ -36,7 +36,7 @@ export class Project {
     inspectProject(this.directory, basePath)?.draft.save();
     const again = inspectProject(this.directory, basePath);
     assert(again !== null);
-    assert.isEmpty(again.findings.filter(({ diff }) => diff !== null));
+    assert.isEmpty(again.findings.filter(({ isFixed }) => isFixed));
     return again.findings.map(({ lines }) => lines.join("\n"));
   }
 }
