@@ -68,6 +68,7 @@ function ownEntryAdvice(main: string, line: string): string {
   const advice = `${main} is missing, generated or part of a package, so it can't export Timberline's classes.
 Set \`main\` to a new file worker.ts with these lines:
 import app from "${specifier}";
+export * from "${specifier}";
 ${line}
 export default {
   ...app,
