@@ -16,6 +16,7 @@ test("a new project contains the package, which may be in a folder of any name",
   expect(dependencies).toEqual({
     hono: expect.stringMatching(/^\^5[\d.]+$/),
     timberline: expect.stringMatching(/^file:timberline-.*\.tgz$/),
+    zod: expect.stringMatching(/^\^4[\d.]+$/),
   });
   expect(existsSync(join(root, "project", dependencies.timberline.slice("file:".length)))).toBe(true);
 });
