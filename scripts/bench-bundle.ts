@@ -38,7 +38,15 @@ const gzippedKiB = (script: string): number => Math.round(gzipSync(script).lengt
 async function startMs(script: string, data: string): Promise<number> {
   const times: number[] = [];
   while (times.length < starts) {
-    const runtime = await startRuntime({ name: "bench", script, objects: {}, vars: {}, data, port: 0, strict: false });
+    const runtime = await startRuntime({
+      name: "bench",
+      script,
+      objects: {},
+      vars: {},
+      data,
+      port: 0,
+      strict: false,
+    });
     try {
       times.push(Number.parseInt(readFileSync(`/proc/${runtime.pid()}/schedstat`, "utf8"), 10) / 1e6);
     } finally {
