@@ -20,7 +20,7 @@ export function isOrigin(text: string): boolean {
   return originIn(text) === text;
 }
 
-/** An entry of `TIMBERLINE_CORS_ORIGINS` must be spelled as a browser sends it, because origins are compared byte by byte. */
+/** An entry must be spelled as a browser sends it, because origins are compared byte by byte. */
 function checked(entry: string): string {
   const text = entry.trim();
   if (isOrigin(text)) return text;
@@ -29,7 +29,7 @@ function checked(entry: string): string {
   throw new Problem("misconfigured", `TIMBERLINE_CORS_ORIGINS has "${text}", which is not an origin. ${how}`);
 }
 
-/** The origin of a URL, as a browser would send it; null if it has none. Native apps have schemes of their own. */
+/** The origin of a URL, as a browser would send it, or null. Native apps have schemes of their own. */
 function originIn(text: string): string | null {
   const url = URL.parse(text);
   if (url === null || url.host === "" || url.host.includes("*")) return null;

@@ -26,7 +26,7 @@ export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Ju
   );
 }
 
-/** Throws a problem of this kind if a region is outside the jurisdiction. `source` is what has named the regions. */
+/** Throws a problem of this kind if a region is outside the jurisdiction. `source` has named the regions. */
 export function assertWithin(
   env: Vars,
   regions: readonly string[],

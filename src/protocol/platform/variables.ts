@@ -43,7 +43,7 @@ export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): num
   throw new Problem("misconfigured", detail);
 }
 
-/** The address of the identity provider's keys (a JWK Set, RFC 7517 §5); null: there is none. Throws `misconfigured`. */
+/** The URL of the identity provider's JWK Set (RFC 7517 §5), or null. Throws `misconfigured`. */
 export function keysUrlOf(env: Vars): string | null {
   if (!env.TIMBERLINE_JWKS_URL) return null;
   const url = checkedUrl(env.TIMBERLINE_JWKS_URL, isLocal(env));
@@ -55,7 +55,7 @@ export function keysUrlOf(env: Vars): string | null {
   );
 }
 
-/** The address of the keys must be safe: an attacker who can change the keys in transit could make any token. */
+/** The URL must be safe: an attacker who can change the keys in transit could make any token. */
 function checkedUrl(text: string, isOnOwnMachine: boolean): string {
   const url = URL.parse(text);
   const isSafe =

@@ -84,7 +84,7 @@ function mountText({ path, entry, usesHono }: Report): string {
   // At the start of fetch(request, env, ctx):
   const { pathname } = new URL(request.url);
   if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
-  return `Your code can now use \`client\` and \`handle\`. For the HTTP API and the dashboard, add to ${entry}:
+  return `Your code can now use \`client\` and \`handle\`. For the API and the dashboard, add to ${entry}:
 
   import { timberline } from "timberline";
   ${mount}
