@@ -8,6 +8,7 @@ const long = [
   "conformance/conformance",
   "cluster/archive",
   "package/init",
+  "package/shop",
   "tools/cli/backup",
   "worker/api/costs",
   "package/package",

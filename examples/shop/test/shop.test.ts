@@ -13,6 +13,8 @@ declare module "vitest" {
 }
 
 beforeAll(() => applyD1Migrations(env.DB, inject("migrations")));
+// The first call creates the cluster, which can take seconds on a busy machine.
+beforeAll(() => client.handlersIdle());
 
 function send(cookie: string, method: string, path: string, body?: object | string): Promise<Response> {
   return exports.default.fetch(`https://shop.example/api/${path}`, {

@@ -17,12 +17,30 @@ export async function submissionIn(request: Request): Promise<Submission> {
   // A form on another site can send the user's cookies, but not this type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
     throw new Refusal(415, "The body must have the type application/json.");
-  const posted = (await request.json().catch(() => null)) as Record<string, unknown> | null;
+  const posted = (await jsonIn(request)) as Record<string, unknown> | null;
   // The AI SDK's guide to persistence sends the last message as `message`.
   const { messages = [posted?.message], [shownIdsField]: ids, ...body } = posted ?? {};
   if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
     throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
   return { messages, shownIds: new Set(Array.isArray(ids) ? ids : []), body };
+}
+
+/** Leaves room for attached images, and fits into a Worker's memory. */
+const bodyMiBMax = 16;
+
+/** Null: the body is not JSON. Stops reading a body that is too large, whatever length it declares. */
+async function jsonIn({ body }: Request): Promise<unknown> {
+  let room = bodyMiBMax * 2 ** 20;
+  const limit = new TransformStream<Uint8Array, Uint8Array>({
+    transform(chunk, controller) {
+      room -= chunk.byteLength;
+      if (room < 0) controller.terminate();
+      else controller.enqueue(chunk);
+    },
+  });
+  const json = await new Response(body?.pipeThrough(limit)).json().catch(() => null);
+  if (room < 0) throw new Refusal(413, `The body is larger than ${bodyMiBMax} MiB.`);
+  return json;
 }
 
 function isMessage(message: Partial<ChatMessage> | null): boolean {

@@ -106,6 +106,7 @@ test("a bad request is refused, and no request but a question makes a log", asyn
   for (const body of [undefined, null, ...badLists.map((messages) => ({ messages }))])
     expect((await send("POST", "id=1", body)).status).toBe(400);
   expect((await send("POST", "id=1", good, { "Content-Type": "text/plain" })).status).toBe(415);
+  expect((await send("POST", "id=1", { ...good, note: "x".repeat(2 ** 24) })).status).toBe(413);
   expect((await send("PUT", "id=1", good)).status).toBe(405);
   for (const query of ["id=1", "id=1&messages", `id=${"x".repeat(128)}&answer=${"0".repeat(24)}:0`])
     for (const method of ["GET", "DELETE"]) expect((await send(method, query)).ok).toBe(true);
