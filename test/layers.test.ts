@@ -89,7 +89,7 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
   expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
 });
 
-test("only three files take objects from the bindings, so that no call leaves the jurisdiction", () => {
+test("only four files take objects from the bindings, so that no call leaves the jurisdiction", () => {
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
   const takes =
     /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
@@ -97,6 +97,7 @@ test("only three files take objects from the bindings, so that no call leaves th
     "node/handlers/object-calls.ts",
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",
+    "routing/setup.ts",
   ]);
 });
 

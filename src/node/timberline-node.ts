@@ -4,7 +4,6 @@ import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
-import { assertSqlite, classOf, classUrl } from "../protocol/platform/classes.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import {
@@ -14,6 +13,7 @@ import {
   pathOf,
   paths,
 } from "../protocol/transport/calls.ts";
+import { assertSqlite, classUrl, nodeClass } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
@@ -203,7 +203,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       case paths.abort:
         return this.#abort(new URL(request.url).searchParams.has("erase"));
       default:
-        if (request.url === classUrl) return new Response(classOf.TIMBERLINE_NODES);
+        if (request.url === classUrl) return new Response(nodeClass);
         return new Response(null, { status: 404 });
     }
   }

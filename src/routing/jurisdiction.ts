@@ -12,14 +12,18 @@ type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES">;
 
 /** The nodes, in the jurisdiction. Throws the problem `misconfigured`. */
-export function nodesOf(env: NodesEnv): DurableObjectNamespace {
+export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inJurisdiction(env, env.TIMBERLINE_NODES);
+
+/** As `nodesOf`, for any objects. */
+export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);
   try {
-    return jurisdiction === null ? env.TIMBERLINE_NODES : env.TIMBERLINE_NODES.jurisdiction(jurisdiction);
+    return jurisdiction === null ? objects : objects.jurisdiction(jurisdiction);
   } catch (error) {
     // Plain workerd has no jurisdictions, and a project must run there with the variables of its deployment.
-    if (isLocal(env)) return env.TIMBERLINE_NODES;
-    throw error;
+    if (isLocal(env)) return objects;
+    const how = 'On your own machine, put the line TIMBERLINE_JURISDICTION="" into .dev.vars.';
+    throw new Problem("misconfigured", `This runtime has no jurisdictions. ${how}`, { cause: error });
   }
 }
 

@@ -1,10 +1,12 @@
 /** Finds a wrong set-up before the first call to a node. Later it would look like an outage, and be retried. */
+
 import { declarations } from "../protocol/handlers/declarations.ts";
 import { Problem } from "../protocol/http/problem.ts";
-import { type Binding, classOf, classUrl, howToBind, noSqlite } from "../protocol/platform/classes.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
+import { type Binding, classOf, classUrl, howToBind, noSqlite } from "../protocol/transport/classes.ts";
 import { inTime } from "../protocol/transport/time.ts";
+import { inJurisdiction } from "./jurisdiction.ts";
 
 /** How long an object may take to name its class, ms. After that it gets the benefit of the doubt. */
 const probeMs = 2_000;
@@ -14,6 +16,13 @@ const checked = new WeakMap<object, boolean>();
 
 /** The namespaces that have passed a probe. Tools for tracing wrap the bindings anew for each request. */
 const probed = new Set<string>();
+
+let trustsExports = true;
+
+/** Vitest exports a stand-in for each class in the configuration, even if the Worker's code lacks it. */
+export function distrustExports(): void {
+  trustsExports = false;
+}
 
 /** See `World.checkSetup`. A failure is not remembered, because a reload may fix it. */
 export function checkSetup(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null {
@@ -37,9 +46,9 @@ async function checkBinding(env: Env, binding: Binding, exports: object): Promis
     throw new Problem("misconfigured", detail);
   }
   // In the usual set-up this needs no call. But the class may have another name, or be in another Worker.
-  if (id === sampleId(Reflect.get(exports, classOf[binding]))) return;
+  if (trustsExports && id === sampleId(Reflect.get(exports, classOf[binding]))) return;
   if (probed.has(binding + id)) return;
-  const fault = await probe(objects, binding);
+  const fault = await probe(inJurisdiction(env, objects), binding);
   if (fault !== null) throw new Problem("misconfigured", fault);
   probed.add(binding + id);
 }

@@ -2,9 +2,9 @@ import { DurableObject } from "cloudflare:workers";
 import type { Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
-import { classOf, classUrl } from "../protocol/platform/classes.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
+import { classUrl, runnerClass } from "../protocol/transport/classes.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { definitionOf } from "./registry.ts";
 import { Runner } from "./runner.ts";
@@ -29,7 +29,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
    * and the leader can tell a crash from a call that never arrived.
    */
   override async fetch(request: Request): Promise<Response> {
-    if (request.url === classUrl) return new Response(classOf.TIMBERLINE_RUNNERS);
+    if (request.url === classUrl) return new Response(runnerClass);
     if (this.#runner.needsReset)
       this.ctx.abort("a handler has ignored its signal, so its runner starts anew");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));

@@ -1,3 +1,4 @@
+import { NoSqliteError } from "../transport/classes.ts";
 import type { ProblemOutput } from "./openapi.ts";
 import { type ProblemKind, type ProblemName, problemTable } from "./problem-table.ts";
 
@@ -28,8 +29,9 @@ export class Problem extends Error {
   }
 }
 
-/** The problem for a defect of the server. The cause goes to the Worker's log, not to the client. */
+/** The problem for any other error. The cause of a defect goes to the Worker's log, not to the client. */
 export function internalProblem(cause: unknown): Problem {
+  if (cause instanceof NoSqliteError) return new Problem("misconfigured", cause.message);
   console.error(cause);
   return new Problem("internal", "The server is at fault.", { cause });
 }

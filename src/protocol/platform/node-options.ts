@@ -2,7 +2,6 @@ import type { ArchiveRule } from "../../core/log/settings.ts";
 import { shardsMax } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
 import { Problem } from "../http/problem.ts";
-import { TENANT_QUOTA, tenantQuotaOf } from "../transport/rate-limiter.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
@@ -11,7 +10,7 @@ const defaults = {
   TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS,
   TIMBERLINE_LEADER_REGIONS: "",
   TIMBERLINE_FOLLOW_WRITERS: "on",
-  TIMBERLINE_TENANT_QUOTA: TENANT_QUOTA,
+  TIMBERLINE_TENANT_QUOTA: "0.25",
   TIMBERLINE_ARCHIVE_AFTER_BYTES: "",
 };
 
@@ -149,6 +148,15 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     },
     discovery: defaultDiscovery,
   };
+}
+
+/** The variable `TIMBERLINE_TENANT_QUOTA`. Throws the problem `misconfigured`. */
+export function tenantQuotaOf(vars: NodeVars): number {
+  const text = vars.TIMBERLINE_TENANT_QUOTA ?? defaults.TIMBERLINE_TENANT_QUOTA;
+  const quota = Number(text);
+  if (quota > 0 && quota <= 1) return quota;
+  const detail = `TIMBERLINE_TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`;
+  throw new Problem("misconfigured", detail);
 }
 
 /** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */

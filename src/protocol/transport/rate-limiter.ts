@@ -1,5 +1,4 @@
 import { lowered } from "../../core/soft-invariant.ts";
-import { Problem } from "../http/problem.ts";
 import type { QueryResult } from "./requests.ts";
 import { type After, Clock } from "./time.ts";
 
@@ -20,23 +19,6 @@ export const costMs = {
   /** A byte that is parsed, or written by all nodes. */
   byteTaken: 40 / 1_048_576,
 } as const;
-
-/** The default of the variable `TIMBERLINE_TENANT_QUOTA`. */
-export const TENANT_QUOTA = "0.25";
-
-/** The quota that the variable `TIMBERLINE_TENANT_QUOTA` names. Throws if it is invalid. */
-export function tenantQuotaOf({
-  TIMBERLINE_TENANT_QUOTA: text = TENANT_QUOTA,
-}: {
-  readonly TIMBERLINE_TENANT_QUOTA?: string;
-}): number {
-  const quota = Number(text);
-  if (quota > 0 && quota <= 1) return quota;
-  throw new Problem(
-    "misconfigured",
-    `TIMBERLINE_TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`,
-  );
-}
 
 /** How far a tenant may work ahead of its quota, ms. So a short burst does not wait. */
 const burstMs = 500;

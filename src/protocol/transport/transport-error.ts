@@ -1,6 +1,5 @@
-import { Problem } from "../http/problem.ts";
-import { noSqlite } from "../platform/classes.ts";
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
+import { NoSqliteError, noSqlite } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
 import { type After, inTime } from "./time.ts";
 
@@ -49,7 +48,7 @@ interface StubError {
 }
 
 /**
- * Makes a call to an object, as `inTime` does. Throws `TransportError`, or the problem `misconfigured` if no
+ * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `NoSqliteError` if no
  * node can ever start. `callee`: such as "node main/1".
  */
 export async function reach<T>(
@@ -61,7 +60,7 @@ export async function reach<T>(
   try {
     return await inTime(timeoutMs, use, after);
   } catch (error) {
-    if (String(error).includes(noSqlite)) throw new Problem("misconfigured", noSqlite);
+    if (String(error).includes(noSqlite)) throw new NoSqliteError(noSqlite);
     throw toTransportError(error, callee);
   }
 }

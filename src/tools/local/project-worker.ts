@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { howToInstall } from "./manifest.ts";
 import { resolveFrom } from "./miniflare.ts";
 
@@ -20,13 +20,17 @@ export async function startProjectWorker(
   vars: Readonly<Record<string, string>>,
 ): Promise<ProjectWorker> {
   const configPath = resolve(config);
-  const { createTestHarness, unstable_readConfig: readConfig } = loadWrangler(configPath);
-  const harness = createTestHarness({ workers: [{ configPath, vars, secrets: vars }] });
+  const root = dirname(configPath);
+  const { createTestHarness, experimental_readRawConfig: read } = loadWrangler(configPath);
+  const { assets, ...withoutAssets } = read({ config: configPath }).rawConfig;
+  // Wrangler refuses assets without a directory, which in a project with Vite only the build fills in.
+  const source = assets && assets.directory === undefined ? { config: withoutAssets } : { configPath };
+  const harness = createTestHarness({ root, workers: [{ ...source, vars, secrets: vars }] });
   try {
     const { url } = await harness.listen();
     const worker = harness.getWorker();
-    for (const { binding, migrations_dir = "migrations" } of readConfig({ config: configPath }).d1_databases)
-      if (existsSync(resolve(configPath, "..", migrations_dir))) await worker.applyD1Migrations(binding);
+    for (const { binding, migrations_dir = "migrations" } of withoutAssets.d1_databases ?? [])
+      if (existsSync(resolve(root, migrations_dir))) await worker.applyD1Migrations(binding);
     return { url: url.origin, bindings: () => worker.getEnv(), stop: () => harness.close() };
   } catch (error) {
     await harness.close();

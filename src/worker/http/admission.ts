@@ -1,7 +1,8 @@
 import type { Context } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { costMs, RateLimiter, tenantQuotaOf } from "../../protocol/transport/rate-limiter.ts";
+import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";
+import { costMs, RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";

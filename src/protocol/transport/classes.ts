@@ -1,9 +1,12 @@
 /** What the Worker and the objects say to each other about a wrong set-up. */
 
+export const nodeClass = "TimberlineNode";
+export const runnerClass = "TimberlineRunner";
+
 /** The class that each binding must lead to. */
 export const classOf = {
-  TIMBERLINE_NODES: "TimberlineNode",
-  TIMBERLINE_RUNNERS: "TimberlineRunner",
+  TIMBERLINE_NODES: nodeClass,
+  TIMBERLINE_RUNNERS: runnerClass,
 } as const;
 
 export type Binding = keyof typeof classOf;
@@ -21,6 +24,9 @@ export const noSqlite =
   "TimberlineNode has no SQLite storage. In your Wrangler configuration, migrations needs " +
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
+
+/** A call has met such a node. Unlike a `TransportError`, this is never retried. */
+export class NoSqliteError extends Error {}
 
 export function assertSqlite({ storage }: { storage: { sql: { databaseSize: number } } }): void {
   try {

@@ -1,0 +1,19 @@
+/**
+ * The entry point of `timberline` under Vite's condition `development`, which Vitest sets too.
+ *
+ * A Worker loads these modules at their first use (decision 12). Vitest would then transform them and their
+ * dependencies one by one, and that would use up the time limit of the first test.
+ */
+import "./node/sessions/sockets.ts";
+import "./worker/api/consumers.ts";
+import "./worker/api/handlers/idle.ts";
+import "./worker/api/handlers/state.ts";
+import "./worker/api/logs/append.ts";
+import "./worker/api/logs/logs.ts";
+import "./worker/api/logs/read.ts";
+import { distrustExports } from "./routing/setup.ts";
+
+distrustExports();
+
+export * from "./index.ts";
+export { default } from "./index.ts";
