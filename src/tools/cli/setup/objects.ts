@@ -1,4 +1,4 @@
-import { classOf } from "../../../protocol/platform/classes.ts";
+import { classOf } from "../../../protocol/transport/classes.ts";
 import { type Environment, environmentsOf, type Settings } from "./config.ts";
 import { type Draft, type Fault, lacking } from "./draft.ts";
 
