@@ -104,9 +104,10 @@ describe("an append", () => {
     const { log, requests } = clientOf([lost, missing()]);
     await expect(log.append({ json: 1 })).rejects.toBeInstanceOf(OutcomeUnknownError);
     expect(requests).toHaveLength(2);
-    const known = clientOf([Response.json(appended), missing()]).log;
-    await known.append({ json: 1 });
-    await expect(known.append({ json: 2 })).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
+    const known = clientOf([Response.json(appended), lost, missing()]);
+    await known.log.append({ json: 1 });
+    await expect(known.log.append({ json: 2 })).rejects.toBeInstanceOf(OutcomeUnknownError);
+    expect(known.requests).toHaveLength(3);
   });
 
   it("is sent again if the log was created while it was on its way, unless an attempt may have been stored", async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { rankIn } from "../../src/node/tasks/placement.ts";
+import { Problem } from "../../src/protocol/http/problem.ts";
 import { optionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
 
 const vars = {
@@ -39,13 +40,13 @@ describe("the timing of a node", () => {
     (value) => {
       expect(() =>
         optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: value, TIMBERLINE_HEARTBEAT_MS: "1" }),
-      ).toThrow(RangeError);
-      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(RangeError);
+      ).toThrow(Problem);
+      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(Problem);
     },
   );
 
   it.each(["", "-5", "1.5", "soon", "1e999"])("so is an idle time: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(RangeError);
+    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(Problem);
   });
 
   it("is refused where a heartbeat could come too late", () => {
