@@ -31,7 +31,7 @@ const logged: string[] = [];
 let miniflare: Miniflare;
 
 beforeAll(async () => {
-  const script = await workerScript(join(import.meta.dirname, "worker/setup.ts"));
+  const script = await workerScript(join(import.meta.dirname, "worker/worker-setup.ts"));
   const workers = [...wrong, ...right].map(([name, durableObjects]) => ({
     name,
     script,

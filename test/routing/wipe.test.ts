@@ -34,7 +34,7 @@ test.each([
   expect(await log.append({ data: "after" })).toMatchObject({ start: 0, created: true });
   // The client's `min_index` is ahead of the new cluster.
   expect(await log.page({ consistency: "local" })).toMatchObject({ records: [{ data: "after" }] });
-  expect(await Array.fromAsync(client.logs())).toMatchObject([{ name }]);
+  expect(await client.logsPage()).toMatchObject({ logs: [{ name }] });
 });
 
 test("a producer creates its log again too", async () => {

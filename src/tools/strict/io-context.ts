@@ -106,7 +106,14 @@ export class IoContext<E extends object = object> {
     const get = (id: DurableObjectId, options?: StubOptions) => this.#stub(objects.get(id, options), options);
     const getByName = (name: string, options?: StubOptions) => get(idFromName(name), options);
     const jurisdiction = (name?: string) => this.#namespace(objects, name ? `jurisdiction=${name}/` : "");
-    return overlay(objects, { idFromName, get, getByName, jurisdiction });
+    const newUniqueId = () => idFromName(crypto.randomUUID());
+    return overlay(objects, {
+      ...(prefix !== "" && { newUniqueId }),
+      idFromName,
+      get,
+      getByName,
+      jurisdiction,
+    });
   }
 
   #stub(stub: DurableObjectStub, options: StubOptions | undefined): DurableObjectStub {

@@ -50,6 +50,7 @@ export class TimberlineRunner extends Runner {
 function objectAt(query: URLSearchParams, { TIMBERLINE_NODES, TIMBERLINE_RUNNERS }: Env): DurableObjectStub {
   const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
   const node = `${shard}/${query.get("place")}`;
+  if (TIMBERLINE_RUNNERS === undefined) throw new Error("the runners are not bound");
   return query.has("runner")
     ? TIMBERLINE_RUNNERS.getByName(`${node}/${query.get("runner")}`)
     : TIMBERLINE_NODES.getByName(node);
