@@ -38,6 +38,7 @@ const above: Readonly<Record<string, RegExp>> = {
   "worker/api": /^worker\/streams\//,
   "worker/streams": /^worker\/api\//,
   "client/ai": /^(?!client\/)/,
+  "client/react": /^(?!client\/|react$)/,
   "tools/local": /^(core|routing|protocol\/transport)\//,
 };
 
@@ -89,13 +90,15 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
   expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
 });
 
-test("only three files take objects from the bindings, so that no call leaves the jurisdiction", () => {
+test("only four files take objects from the bindings, so that no call leaves the jurisdiction", () => {
   const files = globSync("**/*.ts", { cwd: src, exclude: ["tools/{rehearsal,cli,local}/**"] });
-  const takes = /\.(NODES|RUNNERS)\b|\{[^{}]*\b(NODES|RUNNERS)\b[^{}]*\} =/;
+  const takes =
+    /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
     "node/handlers/object-calls.ts",
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",
+    "routing/setup.ts",
   ]);
 });
 
@@ -103,4 +106,10 @@ test("the client shares two small rules with the server, and a browser loads no 
   const targets = reachedFrom(["client/index.ts"], { types: false }).map(({ target }) => target);
   const foreign = new Set(targets.filter((target) => !target.startsWith("client/")));
   expect([...foreign].sort()).toEqual(["core/soft-invariant.ts", "protocol/transport/settling.ts"]);
+});
+
+test("only timberline/react needs React, which is an optional peer dependency", () => {
+  const imports = filesIn(".").flatMap(importsOf);
+  const users = imports.filter(({ target }) => target === "react" || target === "client/react/index.ts");
+  expect(users.map(({ file }) => file)).toEqual(["client/react/index.ts"]);
 });

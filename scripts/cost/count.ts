@@ -8,7 +8,7 @@ import type { Load, Work } from "../../src/tools/cli/cost.ts";
 import { withCluster } from "../../src/tools/local/cluster.ts";
 
 /** As in wrangler.toml. All else has the values of production in a local cluster too. */
-const vars = { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" };
+const vars = { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" };
 
 /** Twice the election timeout: by then, alarms from the start of the cluster have fired. */
 const SETTLE_MS = 2 * Number(ELECTION_TIMEOUT_MS);

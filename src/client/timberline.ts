@@ -6,6 +6,7 @@ import { Connection, type Query } from "./connection.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
+import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyQuery, type ReadOptions } from "./reading.ts";
@@ -46,6 +47,9 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
 /** The most logs whose producers the client keeps. Any other log begins with new producers. */
 const poolsMax = 1_000;
 
+/** How long one request waits for idle handlers, ms. */
+const idleWaitMs = 20_000;
+
 /**
  * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them, and it reuses the
  * producers of its appends.
@@ -62,13 +66,18 @@ export class Timberline {
   }
 
   /**
-   * A log, by its name. No request is sent. With a schema, its records have JSON values of that type.
+   * A log, by its name or from `defineLog`. No request is sent. A schema types and checks its JSON values.
+   * `client.log<Order>("orders")` only types them.
    * @example const orders = client.log("orders", { schema: z.object({ id: z.int() }) });
    */
-  log(name: string): Log;
+  log<In = unknown, Out = In>(log: string | LogDefinition<In, Out>): Log<In, Out>;
   log<In, Out>(name: string, options: { readonly schema: StandardSchemaV1<In, Out> }): Log<In, Out>;
-  log<In, Out>(name: string, options: { readonly schema?: StandardSchemaV1<In, Out> } = {}): Log<In, Out> {
-    return new Log(name, this.#connection, options.schema, this.#poolOf(name));
+  log<In, Out>(
+    log: string | LogDefinition<In, Out>,
+    options: { readonly schema?: StandardSchemaV1<In, Out> } = {},
+  ): Log<In, Out> {
+    const { name, schema = options.schema } = definitionOf(log);
+    return new Log(name, this.#connection, schema, this.#poolOf(name));
   }
 
   /**
@@ -95,6 +104,23 @@ export class Timberline {
   async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
     type List = { readonly handlers: readonly HandlerState[] };
     return (await this.#connection.ask<List>("GET", "handlers", { signal })).handlers;
+  }
+
+  /**
+   * Resolves once the handlers have handled all records so far, and all that they have emitted in turn.
+   * Paused handlers and dead letters don't count. Throws the problem `handler-failed`, with the handler's
+   * error, if a log is failing or stopped. It needs a token for all logs. Use it in tests: while appends keep
+   * coming, only `signal` may end the wait.
+   * @example
+   * await client.log("orders").append({ json: { price: 30 } });
+   * await client.handlersIdle();
+   */
+  async handlersIdle({ signal }: Signalled = {}): Promise<void> {
+    const call = { path: "handlers-idle", query: { wait: idleWaitMs }, waitMs: idleWaitMs, signal };
+    for (;;) {
+      const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);
+      if (idle) return;
+    }
   }
 
   /**

@@ -1,15 +1,11 @@
-import { clusterNameOf, SLOTS, shardCounts, shardNameAt } from "../core/log/slot.ts";
+import { clusterNameOf, SLOTS, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
-import { Problem } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
-import { isRegion, neighbourOf } from "../protocol/platform/regions.ts";
+import { configuredShards, regionsOf } from "../protocol/platform/placement.ts";
+import { neighbourOf } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
-import { assertWithin } from "./jurisdiction.ts";
-
-/** The most nodes of a shard. At its bootstrap their number is odd. */
-export const NODES_MAX = 7;
 
 /**
  * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for the whole cluster. At
@@ -52,55 +48,26 @@ export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAdd
 /** The number of shards, as a node's identity has it. */
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
-/** Whether a shard can have this many nodes. */
-export function isShardSize(size: number): boolean {
-  return size % 2 === 1 && size <= NODES_MAX;
-}
-
-/** The regions of the cluster, if the variable `REGIONS` is not set. */
-const regionsByDefault = "wnam,enam,weur";
-
 /**
  * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
  * they start.
  */
 let regionsInCode: readonly string[] | null = null;
 
-/** Sets the regions of the cluster. They override the variable `REGIONS`. */
+/** Sets the regions of the cluster. They override the variable `TIMBERLINE_REGIONS`. */
 export function setOwnRegions(regions: readonly string[]): void {
   regionsInCode = regions;
 }
 
 /** The regions of the cluster. Throws the problem `misconfigured`. */
-export function ownRegions(env: Env): readonly string[] {
-  const regions =
-    regionsInCode ?? (env.REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
-  const unknown = regions.find((region) => !isRegion(region));
-  if (unknown !== undefined)
-    throw new Problem("misconfigured", `REGIONS names "${unknown}", which is not a location hint.`);
-  if (!isShardSize(regions.length)) {
-    throw new Problem(
-      "misconfigured",
-      `REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
-    );
-  }
-  assertWithin(env, regions, "REGIONS", "misconfigured");
-  return regions;
-}
-
-/** How many shards the cluster gets at its bootstrap. Throws the problem `misconfigured`. */
-function configuredShards({ SHARDS = "" }: Env): number {
-  const shards = shardCounts.find((count) => String(count) === (SHARDS.trim() || "1"));
-  if (shards !== undefined) return shards;
-  throw new Problem("misconfigured", `SHARDS is "${SHARDS}"; it must be one of ${shardCounts.join(", ")}.`);
-}
+export const ownRegions = (env: Env): readonly string[] => regionsOf(env, regionsInCode);
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
 /** This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
 export function firstShard(env: Env): Shard {
   const name = clusterNameFrom(env);
-  const variables = `${name}|${regionsInCode ?? env.REGIONS}|${env.SHARDS}|${env.JURISDICTION}`;
+  const variables = `${name}|${regionsInCode ?? env.TIMBERLINE_REGIONS}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
   if (last?.variables !== variables)
     last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
   return last.shard;

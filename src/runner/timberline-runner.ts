@@ -4,19 +4,20 @@ import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
+import { classUrl, runnerClass } from "../protocol/transport/classes.ts";
 import { byTimer } from "../protocol/transport/time.ts";
-import { definitions } from "./handle.ts";
+import { definitionOf } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
 /**
  * The Durable Object in which one handler runs for one node. It has no storage and no alarm. It exists so
  * that the handler has connections and subrequests of its own, and never runs inside a node.
  */
-export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "PLAN">> {
+export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
   readonly #runner = new Runner({
     env: this.env,
     // An invocation may fetch 50 times on the free plan, and 10,000 times on the paid one.
-    waitsMax: this.env.PLAN === "paid" ? 1_000 : 12,
+    waitsMax: this.env.TIMBERLINE_PLAN === "paid" ? 1_000 : 12,
     after: byTimer,
     now: () => Date.now(),
     outages,
@@ -28,6 +29,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "PLAN">
    * and the leader can tell a crash from a call that never arrived.
    */
   override async fetch(request: Request): Promise<Response> {
+    if (request.url === classUrl) return new Response(runnerClass);
     if (this.#runner.needsReset)
       this.ctx.abort("a handler has ignored its signal, so its runner starts anew");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));
@@ -43,7 +45,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "PLAN">
   }
 
   async #run(invocation: Invocation): Promise<InvocationResult> {
-    const handler = definitions.get(invocation.handler);
+    const handler = definitionOf(invocation.handler);
     if (handler !== undefined) return this.#runner.run(handler, invocation);
     return {
       kind: "unavailable",

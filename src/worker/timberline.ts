@@ -5,44 +5,52 @@ import type { RouterRoute } from "hono/types";
 import type { Permissions } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { Region } from "../protocol/platform/regions.ts";
-import { type Api, createApi } from "../routing/context.ts";
-import { isolate } from "../routing/isolate.ts";
+import type { Api } from "../routing/context.ts";
 import { setOwnRegions } from "../routing/shard.ts";
 import { createApp } from "./api/app.ts";
+import { publicRoutes } from "./api/public-routes.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
 import { type AppEnv, executionOf } from "./http/request-context.ts";
+import { api } from "./isolate-api.ts";
 import { streamRoutes } from "./streams/route-table.ts";
 
 /** Both HTTP APIs in one app, whose `/openapi.json` describes both. */
 export function createWholeApp(api: Api): LazyApp {
   const app = createApp(api);
+  publicRoutes(app, api);
   streamRoutes(app, api);
   return app;
 }
 
 /** Options in code. Each option overrides its variable. */
 export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
-  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `REGIONS`. */
+  /**
+   * The path of the API, such as `/api/log`, if you call `fetch` yourself. Other paths get 404. Leave it out
+   * with Hono's `app.route`, which has the path already.
+   */
+  readonly basePath?: string;
+  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `TIMBERLINE_REGIONS`. */
   readonly regions?: readonly Region[];
-  /** Web origins whose pages may use the API, or `*` for all. Like the variable `CORS_ORIGINS`. */
+  /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
    * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
-   * This function replaces signed tokens. `ADMIN_TOKEN` still works, and its requests do not come here.
+   * This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and its requests do not come here.
    * It gets the request as it came, but without cookies if a page of another origin sent it.
    * It must not read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
 
-/** The state of this isolate. It remembers which nodes lead. */
-export const api = createApi(isolate);
-
 export const wholeApp = createWholeApp(api);
 
 /**
  * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
  * @param options the settings in code; all other settings are variables
+ * @throws TypeError if `basePath` is not a plain path that begins with a slash
+ * @example
+ * const api = timberline({ basePath: "/api/log" });
+ * export default { fetch: api.fetch };
  */
 export function timberline<Bindings extends object = Cloudflare.Env>({
   regions,
@@ -58,10 +66,12 @@ const prefixLengthMax = 1_000;
 /** Makes an app a part of another app, under any path. */
 export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
-  { origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
+  { basePath = "/", origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
 ): Hono<{ Bindings: Bindings }> {
-  const vars = origins && { CORS_ORIGINS: [origins].flat().join(",") };
-  return new Hono<{ Bindings: Bindings }>().all("*", (c) => {
+  if (!/^\/[^*?#]*$/.test(basePath))
+    throw new TypeError(`basePath must be a path such as "/api/log", but is "${basePath}".`);
+  const vars = origins && { TIMBERLINE_CORS_ORIGINS: [origins].flat().join(",") };
+  return new Hono<{ Bindings: Bindings }>().all(`${basePath.replace(/\/$/, "")}/*`, (c) => {
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");

@@ -8,7 +8,11 @@ import { useChromium } from "./chromium.ts";
 
 /** Only with this many shards is the room outside of the first one. */
 const shards = 16;
-const site = useSite("chat", { SHARDS: String(shards), PASSWORD: "people", AGENT_PASSWORD: "robots" });
+const site = useSite("chat", {
+  TIMBERLINE_SHARDS: String(shards),
+  PASSWORD: "people",
+  AGENT_PASSWORD: "robots",
+});
 const browser = useChromium({ username: "ann", password: "people" });
 
 async function say(page: Page, text: string): Promise<void> {
@@ -60,6 +64,12 @@ test("the chat of examples/ lets nobody in without the password, and people can'
   expect((await as("ann:wrong", "GET", "/")).status).toBe(401);
   expect((await as("agent:people", "GET", "/")).status).toBe(401);
   expect((await as("ann:people", "POST", "/log/v1/logs/room/records")).status).toBe(403);
+});
+
+test("the chat of examples/ refuses a large message and a bad id", async () => {
+  const init = { method: "PUT", headers: { Authorization: `Basic ${btoa("ann:people")}` } };
+  expect((await fetch(`${site.url}/messages/a,b`, init)).status).toBe(404);
+  expect((await fetch(`${site.url}/messages/a`, { ...init, body: "x".repeat(5_000) })).status).toBe(413);
 });
 
 test("the chat of examples/ saves a snapshot, from which a page knows who wrote long ago", async () => {

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { Log, SnapshotOrRecord } from "../../src/client/index.ts";
 import type { TokenSource } from "../../src/client/options.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { JWT_SECRET, securedFor } from "../browser/admin.ts";
+import { securedFor, TIMBERLINE_JWT_SECRET } from "../browser/admin.ts";
 import { useCluster } from "../cluster/local-cluster.ts";
 import { CuttingProxy } from "./cutting-proxy.ts";
 import { followWhileLeadersCrash, readersEnd } from "./scenarios/live-readers.ts";
@@ -136,6 +136,24 @@ it("a live reader of an empty log has caught up at once", async () => {
   await expect(Array.fromAsync(reader)).rejects.toBe("caught up");
 });
 
+it.each([
+  { via: "websocket" },
+  { via: "events" },
+  { via: "poll" },
+  { via: "events", consistency: "cached" },
+  { via: "poll", consistency: "cached" },
+] as const)("a live reader with %j waits for a log that does not exist yet", async (options) => {
+  const log = new Timberline({ url: cluster.url }).log(`missing-${Object.values(options).join("-")}`);
+  const statuses: string[] = [];
+  const onStatus = (status: string) => statuses.push(status);
+  const seen = Array.fromAsync(log.tail({ ...options, allowMissing: true, onStatus }), ({ json }) => json);
+  await expect.poll(() => statuses).toEqual(["live"]);
+  await expect(log.page()).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
+  await log.append([{ json: 0 }, { json: 1 }]);
+  await log.append({ json: 2 }, { close: true });
+  expect([await seen, statuses]).toEqual([[0, 1, 2], ["live"]]);
+});
+
 describe("a live reader whose tokens expire", () => {
   const secured = useCluster(securedFor());
 
@@ -145,9 +163,9 @@ describe("a live reader whose tokens expire", () => {
     const shortLived = (): Promise<string> => {
       givenAt.push(Date.now());
       const exp = Math.floor(Date.now() / 1_000) + 4;
-      return sign({ actions: ["read"], prefix: via, exp }, JWT_SECRET, "HS256");
+      return sign({ actions: ["read"], prefix: via, exp }, TIMBERLINE_JWT_SECRET, "HS256");
     };
-    const writer = await sign({ actions: ["append", "admin"], prefix: via }, JWT_SECRET, "HS256");
+    const writer = await sign({ actions: ["append", "admin"], prefix: via }, TIMBERLINE_JWT_SECRET, "HS256");
     const logFor = (token: TokenSource) => new Timberline({ url: secured.url, token }).log(via);
     const writing = logFor(writer);
     await writing.create();

@@ -2,7 +2,7 @@
 import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { bodyLimit } from "hono/body-limit";
-import { client, timberline } from "timberline";
+import { client, scheduled, timberline } from "timberline";
 import { Store } from "./store.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
@@ -12,7 +12,7 @@ const app = new Hono();
 
 // Put your own login here. `npm start` needs no token.
 app.use("/store/*", (c: Context, next) =>
-  c.env.LOCAL === "on" ? next() : bearerAuth({ token: c.env.ADMIN_TOKEN })(c, next),
+  c.env.TIMBERLINE_LOCAL === "on" ? next() : bearerAuth({ token: c.env.TIMBERLINE_ADMIN_TOKEN })(c, next),
 );
 
 // A value is a part of a record, which has at most 1 MiB. In JSON a byte can become six.
@@ -51,4 +51,4 @@ function expectedRevision(headers: Headers): number | undefined {
 // The API of the log itself.
 app.route("/", timberline());
 
-export default app;
+export default { fetch: app.fetch, scheduled };

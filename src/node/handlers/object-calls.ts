@@ -7,6 +7,7 @@ import { declarations } from "../../protocol/handlers/declarations.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { stubOf } from "../../protocol/transport/calls.ts";
+import { howToBind } from "../../protocol/transport/classes.ts";
 import type { NodeAddress } from "../../protocol/transport/requests.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
 import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
@@ -42,7 +43,7 @@ export class ObjectCalls implements HandlerHost {
     this.#deps = deps;
   }
 
-  /** The nodes of an earlier `CLUSTER` run no handlers. */
+  /** The nodes of an earlier `TIMBERLINE_CLUSTER` run no handlers. */
   get declarations(): readonly Declaration[] {
     const node = declarations.length === 0 ? null : this.#deps.address();
     return node === null || isInUse(this.#deps.env, clusterNameOf(node.shard)) ? declarations : [];
@@ -90,9 +91,10 @@ export class ObjectCalls implements HandlerHost {
     const kept = this.#runners.get(handler);
     if (kept !== undefined) return kept;
     const { env, id, address } = this.#deps;
+    if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
     const node = address();
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
-    const runners = jurisdiction ? env.RUNNERS.jurisdiction(jurisdiction) : env.RUNNERS;
+    const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
     const stub = stubOf(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
     this.#runners.set(handler, stub);
     return stub;

@@ -1,20 +1,18 @@
-import type { Env } from "../platform/env.ts";
+import type { Vars } from "../platform/vars.ts";
 import { Problem } from "./problem.ts";
 
 /** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
 
-type Vars = Pick<Env, "CLUSTER">;
+const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER.trim() || "main";
 
-const nameIn = ({ CLUSTER = "" }: Vars): string => CLUSTER.trim() || "main";
-
-/** The name of this Worker's cluster: the variable `CLUSTER`. Throws the problem `misconfigured`. */
+/** The name of this Worker's cluster: the variable `TIMBERLINE_CLUSTER`. Throws the problem `misconfigured`. */
 export function clusterNameFrom(env: Vars): string {
   const name = nameIn(env);
   if (clusterNamePattern.test(name)) return name;
-  throw new Problem("misconfigured", `CLUSTER is "${name}"; it ${clusterNameRule}.`);
+  throw new Problem("misconfigured", `TIMBERLINE_CLUSTER is "${name}"; it ${clusterNameRule}.`);
 }
 
-/** Whether this is the cluster that `CLUSTER` names. The objects of an earlier one live on until it is purged. */
+/** Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier one live on until it is purged. */
 export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;

@@ -1,3 +1,4 @@
+import { NoSqliteError } from "../transport/classes.ts";
 import type { ProblemOutput } from "./openapi.ts";
 import { type ProblemKind, type ProblemName, problemTable } from "./problem-table.ts";
 
@@ -28,8 +29,9 @@ export class Problem extends Error {
   }
 }
 
-/** The problem for a defect of the server. The cause goes to the Worker's log, not to the client. */
+/** The problem for any other error. The cause of a defect goes to the Worker's log, not to the client. */
 export function internalProblem(cause: unknown): Problem {
+  if (cause instanceof NoSqliteError) return new Problem("misconfigured", cause.message);
   console.error(cause);
   return new Problem("internal", "The server is at fault.", { cause });
 }
@@ -50,9 +52,16 @@ export function problemBody({ kind, message: detail, options }: Problem, prefix?
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
-/** The `application/problem+json` answer. */
+/** The faults of the set-up that this isolate has logged. No request chooses their texts, so they are few. */
+const loggedFaults = new Set<string>();
+
+/** The `application/problem+json` answer. Each fault of the set-up also goes to the Worker's log, once. */
 export function problemResponse(problem: Problem, prefix?: string): Response {
   const { status, retryAfterS }: ProblemKind = problemTable[problem.kind];
+  if (problem.kind === "misconfigured" && !loggedFaults.has(problem.message)) {
+    loggedFaults.add(problem.message);
+    console.error(`Timberline is misconfigured. ${problem.message}`);
+  }
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");

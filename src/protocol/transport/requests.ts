@@ -10,7 +10,7 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimit } from "./account-limit.ts";
-import type { HandlerAnswer, HandlerRequest } from "./handlers.ts";
+import type { HandlerAnswer, HandlerRequest, IdleAnswer, IdleRequest } from "./handlers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
@@ -42,6 +42,7 @@ export type Request = RequestHeader &
     | MembersRequest
     | SplitRequest
     | HandlerRequest
+    | IdleRequest
     | BootstrapRequest
     | SalvageRequest
     | SalvageBlockRequest
@@ -187,6 +188,8 @@ export interface PageQuery {
   readonly waitMs: number;
   /** A log that is not public counts as not found, and takes no more work than that. */
   readonly onlyPublic?: true;
+  /** A name that never had a log gives an empty page of `MISSING_LOG`. A wait ends once the log exists. */
+  readonly allowMissing?: true;
 }
 
 /**
@@ -295,6 +298,7 @@ export type Answer = AnswerHeader &
     | MembersRefused
     | SplitAnswer
     | HandlerAnswer
+    | IdleAnswer
     | BootstrapAnswer
     | Salvaged
     | SalvagedBlock

@@ -1,4 +1,5 @@
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
+import { NoSqliteError, noSqlite } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
 import { type After, inTime } from "./time.ts";
 
@@ -46,7 +47,10 @@ interface StubError {
   readonly remote?: boolean;
 }
 
-/** Makes a call to an object, as `inTime` does. Throws `TransportError`. `callee`: such as "node main/1". */
+/**
+ * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `NoSqliteError` if no
+ * node can ever start. `callee`: such as "node main/1".
+ */
 export async function reach<T>(
   callee: string,
   timeoutMs: number,
@@ -56,6 +60,7 @@ export async function reach<T>(
   try {
     return await inTime(timeoutMs, use, after);
   } catch (error) {
+    if (String(error).includes(noSqlite)) throw new NoSqliteError(noSqlite);
     throw toTransportError(error, callee);
   }
 }

@@ -2,11 +2,12 @@ import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { type DataDirectory, lockDataDirectory } from "./data-lock.ts";
+import { type ProjectWorker, startProjectWorker } from "./project-worker.ts";
 import { attempt, bearer } from "./requests.ts";
 import { diskQuota, type Runtime, type RuntimeOptions, startRuntime } from "./runtime.ts";
 import { workerScript } from "./worker-script.ts";
 
-const REGIONS = ["wnam", "enam", "weur", "eeur", "apac"];
+const localRegions = ["wnam", "enam", "weur", "eeur", "apac"];
 
 /** How long a cluster may take until it has a leader that serves, ms. */
 const READY_TIMEOUT_MS = 30_000;
@@ -15,7 +16,7 @@ const READY_POLL_MS = 50;
 const LATE_MS = 10_000;
 
 /** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
-const nearTiming = { ELECTION_TIMEOUT_MS: "1000", HEARTBEAT_MS: "100" };
+const nearTiming = { TIMBERLINE_ELECTION_TIMEOUT_MS: "1000", TIMBERLINE_HEARTBEAT_MS: "100" };
 
 export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
   /** The directory of its state, which survives restarts. */
@@ -58,9 +59,9 @@ export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   }
 }
 
-/** The number of shards that the variable `SHARDS` asks for, if it is set. */
+/** The number of shards that the variable `TIMBERLINE_SHARDS` asks for, if it is set. */
 export const shardsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
-  Number(vars?.SHARDS) || undefined;
+  Number(vars?.TIMBERLINE_SHARDS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
 export async function withCluster(
@@ -81,12 +82,12 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
     ...options,
     name: "timberline",
     script: await workerScript(options.entryPoint),
-    objects: { NODES: "TimberlineNode", RUNNERS: "TimberlineRunner" },
-    buckets: ["ARCHIVE"],
+    objects: { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "TimberlineRunner" },
+    buckets: ["TIMBERLINE_ARCHIVE"],
     vars: variables(options, data),
     data: data.path,
   });
-  const url = [runtime.url, ...(options.path ?? "").split("/").filter(Boolean)].join("/");
+  const url = apiUrl(runtime.url, options.path);
   try {
     // The runtime has its port, so from now on the directory may hold a cluster.
     data.markServing(url);
@@ -98,18 +99,36 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
   }
 }
 
-/** The variables of the Worker. Throws if a variable is not valid, because a node with such a variable just stays silent. */
+/** As `startCluster`, for a Worker with its own Wrangler configuration. That also decides the regions. */
+export async function startConfigured(
+  config: string,
+  options: Pick<ClusterOptions, "vars" | "path">,
+): Promise<ProjectWorker> {
+  const worker = await startProjectWorker(config, { TIMBERLINE_LOCAL: "on", ...options.vars });
+  const url = apiUrl(worker.url, options.path);
+  try {
+    await untilReady(url, options);
+    return { ...worker, url };
+  } catch (error) {
+    await worker.stop();
+    throw error;
+  }
+}
+
+const apiUrl = (origin: string, path = ""): string => [origin, ...path.split("/").filter(Boolean)].join("/");
+
+/** The variables of the Worker. Throws if one is not valid, before anything is started. */
 function variables(options: LockedOptions, { path, shards }: DataDirectory) {
   const vars = {
-    REGIONS: REGIONS.slice(0, options.nodes).join(","),
-    SHARDS: String(shards),
-    ...(options.vars?.DISTANT !== "on" && nearTiming),
+    TIMBERLINE_REGIONS: localRegions.slice(0, options.nodes).join(","),
+    TIMBERLINE_SHARDS: String(shards),
+    ...(options.vars?.TIMBERLINE_DISTANT !== "on" && nearTiming),
     // The nodes, the Worker and the runners share one thread here.
-    TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
-    LOCAL: "on",
-    PLAN: "paid",
-    PUBLIC_LOGS: "on",
-    STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
+    TIMBERLINE_TENANT_QUOTA: String(optionsFrom({}).tenantQuota / (options.nodes + 2)),
+    TIMBERLINE_LOCAL: "on",
+    TIMBERLINE_PLAN: "paid",
+    TIMBERLINE_PUBLIC_LOGS: "on",
+    TIMBERLINE_STORAGE_MAX_BYTES: String(diskQuota(path, options.nodes * shards)),
     ...options.vars,
   };
   optionsFrom(vars);
@@ -117,18 +136,19 @@ function variables(options: LockedOptions, { path, shards }: DataDirectory) {
 }
 
 /** Bootstraps the cluster, unless it exists and a leader serves in each shard. */
-async function untilReady(url: string, { signal, vars = {}, onLate }: LockedOptions): Promise<void> {
+async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<LockedOptions>): Promise<void> {
   const timeoutMs = onLate === undefined ? READY_TIMEOUT_MS : LATE_MS;
   let deadline = AbortSignal.timeout(timeoutMs);
   let isBootstrapped = false;
   for (;;) {
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
-    if (status === 200) return;
-    if (status === 404)
+    if (status === 200 && text.includes('"ready"')) return;
+    // A single-page application answers any path with its page.
+    if (status === 404 || status === 200)
       throw new Error(`The Worker has no API at ${url}. Give the path at which it mounts timberline().`);
     signal?.throwIfAborted();
-    if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.ADMIN_TOKEN, stopped);
+    if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.TIMBERLINE_ADMIN_TOKEN, stopped);
     if (deadline.aborted) {
       if (onLate === undefined) throw new Error(`No leader after ${timeoutMs} ms: ${status} ${text}`);
       onLate(url);

@@ -46,6 +46,7 @@ export interface Runtime {
   pid(): number;
   /** The address of the inspector's WebSocket; throws if it was not opened. */
   inspectorUrl(): Promise<URL>;
+  bindings(): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -67,6 +68,7 @@ export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
       url: url.origin,
       pid: () => workerd.pid(),
       inspectorUrl: () => miniflare.getInspectorURL(),
+      bindings: () => miniflare.getBindings(),
       stop() {
         unwatch();
         return miniflare.dispose().finally(() => workerd.release());
@@ -118,7 +120,12 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
           name,
           compatibilityDate,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
-          manifest: await modulesOf(options.script, classes, options.vars.DISTANT === "on", options.strict),
+          manifest: await modulesOf(
+            options.script,
+            classes,
+            options.vars.TIMBERLINE_DISTANT === "on",
+            options.strict,
+          ),
           env: Object.fromEntries([
             ...Object.entries(options.vars).map(([key, value]) => [key, { type: "text", value }]),
             ...Object.entries(objects).map(([key, exportName]) => [key, { ...ownObject, exportName }]),

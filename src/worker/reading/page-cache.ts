@@ -34,6 +34,8 @@ export interface CacheKey {
   readonly until?: number | undefined;
   readonly limit: number;
   readonly max_bytes: number;
+  /** See `PageQuery`. */
+  readonly allowMissing?: true | undefined;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
   /** Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is immutable under that key. */
@@ -66,7 +68,7 @@ export const requestOf = (key: CacheKey): Request =>
 
 /** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
-  if (c.env.JURISDICTION) return null;
+  if (c.env.TIMBERLINE_JURISDICTION) return null;
   return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
 }
 

@@ -14,7 +14,7 @@ import { loadTab, type Tab } from "./tab.ts";
 
 // `differential.test.ts` has what one honest user does. These are the other tabs, the other users and the failures.
 
-const cluster = useCluster({ nodes: 1, vars: { SHARDS: "2" } });
+const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 
 const words = (delta: string): UIMessageChunk[] => [
   { type: "text-start", id: "0" },
@@ -106,6 +106,7 @@ test("a bad request is refused, and no request but a question makes a log", asyn
   for (const body of [undefined, null, ...badLists.map((messages) => ({ messages }))])
     expect((await send("POST", "id=1", body)).status).toBe(400);
   expect((await send("POST", "id=1", good, { "Content-Type": "text/plain" })).status).toBe(415);
+  expect((await send("POST", "id=1", { ...good, note: "x".repeat(2 ** 24) })).status).toBe(413);
   expect((await send("PUT", "id=1", good)).status).toBe(405);
   for (const query of ["id=1", "id=1&messages", `id=${"x".repeat(128)}&answer=${"0".repeat(24)}:0`])
     for (const method of ["GET", "DELETE"]) expect((await send(method, query)).ok).toBe(true);
@@ -129,6 +130,28 @@ test("a stale tab adds its question to the turns that it missed, and can't regen
   expect(await saved()).toEqual([..."aAbBcCdDeEfF"]);
   expect(textsOf(prompts.at(-1))).toEqual([..."aAbBcCdDeEf"]);
   expect((await logs()).map(({ ttlS }) => ttlS)).toEqual([null, null, null]);
+});
+
+test.for<[string, (all: UIMessage[]) => object]>([
+  ["its last message", (all) => ({ messages: all.slice(-1) })],
+  ["its last message as `message`", (all) => ({ message: all.at(-1) })],
+  ["its first and last message", (all) => ({ messages: all.toSpliced(1, all.length - 2) })],
+])("a page that sends only %s keeps the history, and can edit it", async ([, bodyOf]) => {
+  const { route, ask, answer, saved, prompts } = serve();
+  const prepareSendMessagesRequest = ({ messages }: { messages: UIMessage[] }) => ({
+    body: bodyOf(messages),
+  });
+  const tab = await loadTab(route, "1", {}, { prepareSendMessagesRequest });
+  for (const text of "abc") await ask(tab, text);
+  expect(textsOf(prompts.at(-1))).toEqual([..."aAbBc"]);
+  await answer(tab.regenerate(), ...words("X"));
+  expect(await saved()).toEqual([..."aAbBcX"]);
+  tab.messages = tab.messages.slice(0, 2);
+  await ask(tab, "d");
+  expect(await saved()).toEqual([..."aAdD"]);
+  tab.messages = [];
+  await ask(tab, "e");
+  expect(await saved()).toEqual([..."eE"]);
 });
 
 test("a page can approve a call only once, and can forge neither its input nor other messages", async () => {

@@ -5,7 +5,10 @@ import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
 import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
-const cluster = useCluster({ strict: { plan: "free" }, vars: { ELECTION_TIMEOUT_MS, HEARTBEAT_MS: "500" } });
+const cluster = useCluster({
+  strict: { plan: "free" },
+  vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" },
+});
 
 /** The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed for waiting fails here. */
 async function usageAtRest(): Promise<Usage> {

@@ -3,7 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
-import { mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
+import type { Api } from "../../../src/routing/context.ts";
+import { createApp } from "../../../src/worker/api/app.ts";
+import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
 import { Harness, type Vars } from "./harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -75,7 +77,7 @@ test("without variables, the cluster is where wrangler.toml says", async () => {
   const api = new Harness();
   await api.bootstrap();
   const regions = [...api.nodes.touched.values()];
-  expect(readFileSync("wrangler.toml", "utf8")).toContain(`REGIONS = "${regions.join(",")}"`);
+  expect(readFileSync("wrangler.toml", "utf8")).toContain(`TIMBERLINE_REGIONS = "${regions.join(",")}"`);
 });
 
 describe("with a login of the site", () => {
@@ -83,7 +85,7 @@ describe("with a login of the site", () => {
   function site(callers: Readonly<Record<string, Permissions>>, more: TimberlineOptions<Vars> = {}): Harness {
     const authorize = ({ headers }: Request) =>
       callers[headers.get("Cookie") ?? headers.get("Authorization") ?? ""] ?? null;
-    const api = new Harness({ ADMIN_TOKEN: "t" }).within("/log", { authorize, ...more });
+    const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "t" }).within("/log", { authorize, ...more });
     api.nodes.sockets.length = 0;
     return api;
   }
@@ -112,7 +114,7 @@ describe("with a login of the site", () => {
     expect((await put(broken, "t")).status).toBe(201);
     expect(await put(site({}), "other")).toMatchObject({
       status: 401,
-      json: { detail: expect.stringMatching(/`authorize`.*ADMIN_TOKEN/) },
+      json: { detail: expect.stringMatching(/`authorize`.*TIMBERLINE_ADMIN_TOKEN/) },
     });
     const inQuery = await site({}).request("GET", "/log/v1/sessions?access_token=t", { headers: upgrade });
     expect(inQuery.status).toBe(403);
@@ -184,7 +186,7 @@ describe("with a login of the site", () => {
   test("if it fails, nobody is admitted", async () => {
     const log = vi.spyOn(console, "error").mockReturnValue();
     const authorize = () => Promise.reject(new Error("the database is down"));
-    const api = new Harness({ LOCAL: "on" }).within("/", { authorize });
+    const api = new Harness({ TIMBERLINE_LOCAL: "on" }).within("/", { authorize });
     expect((await api.send("PUT", "/v1/logs/a")).status).toBe(500);
     expect(api.nodes.touched.size).toBe(0);
     expect(log).toHaveBeenCalled();
@@ -201,4 +203,29 @@ test("a Worker may have another copy of Hono than the package", async () => {
   const app = new other.Hono().route("/a/:site", mounted(inner, {}));
   const answer = await app.request("/a/b/v1/logs");
   expect(await answer.json()).toEqual({ prefix: "/a/b", path: "/v1/logs" });
+});
+
+describe("a base path", () => {
+  const inner = { fetch: (_request: Request, env?: unknown) => Response.json(Object(env).mount) };
+
+  test.each(["/api/log", "/api/log/"])("%s mounts the API in a Worker without Hono", async (basePath) => {
+    const { fetch } = mounted(inner, { basePath });
+    const get = async (path: string) => fetch(new Request(`https://site.test${path}`), {});
+    expect(await (await get("/api/log/v1/logs")).json()).toEqual({ prefix: "/api/log", path: "/v1/logs" });
+    expect(await (await get("/api/log")).json()).toEqual({ prefix: "/api/log", path: "/" });
+    for (const other of ["/v1/logs", "/api/login"]) expect((await get(other)).status).toBe(404);
+  });
+
+  test.each(["log", "/log/*", "https://site.test/log"])("%s is refused", (basePath) => {
+    expect(() => mounted(inner, { basePath })).toThrow("basePath must be a path");
+  });
+});
+
+test("the app behind the Worker's own client has each route that a client can ask for", () => {
+  const routesOf = (create: typeof createApp) =>
+    create({} as Api)
+      .routes.filter(({ path }) => /^\/(metrics|v1\/(?!stream\/))/.test(path))
+      .map(({ method, path }) => `${method} ${path}`);
+  expect(routesOf(createApp)).toContain("GET /metrics");
+  expect(routesOf(createApp)).toEqual(routesOf(createWholeApp));
 });

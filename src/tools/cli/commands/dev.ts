@@ -1,11 +1,11 @@
 import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
-import { argument, command, name, option, shardCount, whole } from "../command.ts";
+import { command, name, option, shardCount, whole } from "../command.ts";
 import { localData, projectFolder, targetOf } from "../connect.ts";
 import { Failure, misuse } from "../failure.ts";
-import { answer, quoted, say } from "../output.ts";
-import { makeProject, ownDevCommand } from "../project.ts";
+import { say } from "../output.ts";
+import { ownDevCommand } from "../project.ts";
 
 type Vars = Readonly<Record<string, string>>;
 
@@ -49,15 +49,15 @@ export const dev = command({
       );
     const vars: Vars = {
       ...given,
-      ...(shards && { SHARDS: String(shards) }),
-      ...(distant && { DISTANT: "on" }),
+      ...(shards && { TIMBERLINE_SHARDS: String(shards) }),
+      ...(distant && { TIMBERLINE_DISTANT: "on" }),
     };
-    if (auth && vars.ADMIN_TOKEN !== undefined)
-      throw misuse("--auth creates an ADMIN_TOKEN: use only one of the two.");
-    if (!auth && asksForToken(vars) && !vars.ADMIN_TOKEN)
+    if (auth && vars.TIMBERLINE_ADMIN_TOKEN !== undefined)
+      throw misuse("--auth creates a TIMBERLINE_ADMIN_TOKEN: use only one of the two.");
+    if (!auth && asksForToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
       throw misuse("Add --auth: creating the cluster needs an admin token.");
-    if (!auth && process.env.ADMIN_TOKEN && vars.ADMIN_TOKEN === undefined)
-      say("ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
+    if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)
+      say("TIMBERLINE_ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
     const { serve } = await import("../../local/serve.ts");
     await serve({
@@ -85,39 +85,13 @@ function isTarget(url: string): boolean {
 function variable(text: string, others: Vars = {}): Vars {
   const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
-  if (given !== undefined && /^(ADMIN_TOKEN|JWT_SECRET)/.test(name))
+  if (given !== undefined && /^(TIMBERLINE_ADMIN_TOKEN|TIMBERLINE_JWT_SECRET)/.test(name))
     throw new InvalidArgumentError(
       `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,
     );
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
   // The data directory keeps this number, so a wrong one must not get there.
-  if (name === "SHARDS") shardCount(value);
+  if (name === "TIMBERLINE_SHARDS") shardCount(value);
   return { ...others, [name]: value };
-}
-
-export const init = command({
-  about: "Make a project that runs a cluster here, and deploys it to your Cloudflare account.",
-  example: "my-log",
-  takes: { directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)") },
-  async run({ directory = "." }) {
-    makeProject(directory);
-    await answer({ directory }, nextSteps);
-  },
-});
-
-function nextSteps({ directory }: { readonly directory: string }): string {
-  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
-  return `Made a project in ${directory}. Start a cluster on this machine:
-
-${enter}  npm install
-  npm start
-
-Then, in another terminal, append a record and follow the log:
-
-${enter}  echo 'first light' | npx timberline append hello
-  npx timberline tail hello -f
-
-http://127.0.0.1:8787 in a browser shows the log and the nodes.
-README.md says how to add routes and handlers, and how to deploy.`;
 }

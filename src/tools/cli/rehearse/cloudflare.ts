@@ -70,7 +70,7 @@ export class CloudflareDeployment implements Deployment {
       account_id: this.#accountId,
       vars,
     });
-    await this.#write("secrets.json", { ADMIN_TOKEN: token });
+    await this.#write("secrets.json", { TIMBERLINE_ADMIN_TOKEN: token });
     signal.throwIfAborted();
     say(`If this program is killed, remove the Worker yourself: ${this.#removal}`);
     // Even a failed deployment may have uploaded the Worker.
@@ -162,7 +162,7 @@ function credentialsIn(printed: string): {
 const trialConfig = {
   main: "worker.js",
   compatibility_date: compatibilityDate,
-  compatibility_flags: ["enable_request_signal", "global_fetch_strictly_public", "no_web_socket_compression"],
+  compatibility_flags: ["enable_request_signal", "no_web_socket_compression"],
   minify: true,
   workers_dev: true,
   preview_urls: false,

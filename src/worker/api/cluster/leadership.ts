@@ -3,7 +3,7 @@ import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameter
 import { Problem } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { isLocal } from "../../../protocol/platform/env.ts";
+import { isLocal } from "../../../protocol/platform/vars.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
@@ -23,14 +23,14 @@ const asksMax = 3;
 
 const leaderInput = z
   .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
-  .openapi("LeaderInput", { example: { node: 2 } });
+  .meta({ ...z.named("LeaderInput"), example: { node: 2 } });
 
 export const leaderOutput = z
   .object({
     leader: z.int().describe("The member that leads."),
     term: z.int().describe("Its term."),
   })
-  .openapi("Leader", { example: { leader: 2, term: 2 } });
+  .meta({ ...z.named("Leader"), example: { leader: 2, term: 2 } });
 
 /** `POST /v1/cluster/leader`: hands leadership to a member (thesis §3.10). */
 export const transferLeadership = route({
@@ -54,7 +54,7 @@ export const transferLeadership = route({
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
   const { api, call, shard } = ctx;
   const { router, world } = api;
-  const patienceMs = Number(call.env.ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
+  const patienceMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
     await router.toLeader(call, shard, { kind: "transfer", to });
     const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));

@@ -4,13 +4,13 @@ import { type NodeId, toIndex } from "../../../core/raft/types.ts";
 import { nodeIds, shardQuery } from "../../../protocol/http/parameters.ts";
 import { Problem } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
+import { assertWithin, NODES_MAX } from "../../../protocol/platform/placement.ts";
 import { regions } from "../../../protocol/platform/regions.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
 import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
-import { assertWithin } from "../../../routing/jurisdiction.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { inIdentity, NODES_MAX, type Shard } from "../../../routing/shard.ts";
+import { inIdentity, type Shard } from "../../../routing/shard.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { reachShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -34,14 +34,15 @@ const membersInput = z
       ),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
-  .openapi("MembersInput", { example: { add: [{ region: "eeur" }], remove: [1] } });
+  .meta({ ...z.named("MembersInput"), example: { add: [{ region: "eeur" }], remove: [1] } });
 
 export const membersOutput = z
   .object({
     configuration: configurationOutput,
     added: z.array(z.int()).describe("The numbers of the new nodes, in the order of the request."),
   })
-  .openapi("Members", {
+  .meta({
+    ...z.named("Members"),
     example: {
       configuration: { ...configurationExample, index: 12, state: "learning", learners: [4], leaving: [1] },
       added: [4],

@@ -9,7 +9,7 @@ import { json, route } from "../../http/api-route.ts";
 
 const purgeInput = z
   .strictObject({ name: clusterName })
-  .openapi("PurgeInput", { example: { name: "before-the-restore" } });
+  .meta({ ...z.named("PurgeInput"), example: { name: "before-the-restore" } });
 
 export const purgeOutput = z
   .object({
@@ -17,7 +17,8 @@ export const purgeOutput = z
     nodes: z.int().describe("How many nodes were erased."),
     segments: z.int().describe("How many objects were deleted from the archive."),
   })
-  .openapi("Purged", {
+  .meta({
+    ...z.named("Purged"),
     description: "What this request has erased.",
     example: { shards: ["0", "8"], nodes: 6, segments: 120 },
   });
@@ -26,7 +27,7 @@ export const purgeOutput = z
 export const purgeCluster = route({
   summary: "Erase an earlier cluster",
   description:
-    "Erases all objects and the archive of a cluster that `CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
+    "Erases all objects and the archive of a cluster that `TIMBERLINE_CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
   allows: "admin",
   problems: ["cluster-in-use", "cluster-incomplete"],
   body: purgeInput,

@@ -51,7 +51,8 @@ const pageOutput = z
     complete: z.boolean().describe("False if a limit cut the page."),
     closed: z.boolean().describe("The log is closed, and ends here: nothing follows `next`."),
   })
-  .openapi("Page", {
+  .meta({
+    ...z.named("Page"),
     example: {
       records: [{ seq: 0, timestamp: 1767225600000, headers: {}, json: { id: 1 } }],
       next: 1,
@@ -80,7 +81,7 @@ export const readRecords = route({
       headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
       content: {
         [mediaTypes.json]: { schema: pageOutput },
-        [mediaTypes.ndjson]: { schema: recordOutput.openapi({ description: "One record in each line." }) },
+        [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record in each line." }) },
         [mediaTypes.raw]: binary("The bytes of one record."),
         [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
         [mediaTypes.events]: {
@@ -110,7 +111,9 @@ export const readRecords = route({
     // A larger page may not fit into the quota of one address.
     const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
     const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
-    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes };
+    // An anonymous reader must not learn which names are free, nor wait on them.
+    const allowMissing = (query.allow_missing === "true" && c.get("refusal") === undefined) || undefined;
+    const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes, allowMissing };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
     if (consistency === "cached" && format !== "socket") {
       const reader = new CachedReader(c, api, log, range);

@@ -2,9 +2,11 @@
  * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message in each POST, and one
  * answer in JSON. Decision 29 says why no library does this.
  */
+
 import type { Context, Hono } from "hono";
 import type { Grant } from "../../../protocol/auth/grant.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
+import { includesOrigin, originsOf } from "../../../protocol/http/origins.ts";
 import { decodeText, parseJson } from "../../../protocol/http/parse-json.ts";
 import { Problem, problemResponse } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
@@ -14,7 +16,6 @@ import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
 import { paidBody, workingSets } from "../../http/account.ts";
 import { readBody } from "../../http/body.ts";
-import { includesOrigin, originsOf } from "../../http/origins.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
 import { type AppEnv, executionOf } from "../../http/request-context.ts";
 import { version } from "../service/about.ts";
@@ -40,11 +41,13 @@ const messageInput = z.object({
   method: short,
   params: z
     .object({
-      name: short.optional(),
-      protocolVersion: short.optional(),
-      _meta: z.object({ [versionKey]: short.optional() }).optional(),
+      name: short.nullish(),
+      protocolVersion: short.nullish(),
+      _meta: z.object({ [versionKey]: short.optional() }).nullish(),
     })
-    .default({}),
+    // Clients in some languages write null for what they leave out.
+    .nullish()
+    .transform((params) => params ?? {}),
 });
 
 type Message = z.output<typeof messageInput>;
@@ -91,15 +94,19 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
 
 /** Throws the problems `route-not-found`, `misconfigured` and `origin-refused`. */
 function assertServed({ env, req }: Context<AppEnv>): void {
-  const { MCP: value = "off" } = env;
+  const { TIMBERLINE_MCP: value = "off" } = env;
   if (value === "off")
-    throw new Problem("route-not-found", 'The MCP server is off. The variable MCP = "on" turns it on.');
-  if (value !== "on") throw new Problem("misconfigured", `MCP must be "on" or "off", but is "${value}".`);
+    throw new Problem(
+      "route-not-found",
+      'The MCP server is off. The variable TIMBERLINE_MCP = "on" turns it on.',
+    );
+  if (value !== "on")
+    throw new Problem("misconfigured", `TIMBERLINE_MCP must be "on" or "off", but is "${value}".`);
   const own = new URL(req.url).origin;
   const origin = req.header("Origin") ?? own;
   // A cluster without tokens has its own rules: see `refuseForeignPages`.
   if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
-    throw new Problem("origin-refused", `The page is of ${origin}, which is not in CORS_ORIGINS.`);
+    throw new Problem("origin-refused", `The page is of ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`);
 }
 
 function messageIn(text: string): Message {
@@ -154,11 +161,11 @@ function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant)
 /** The result of a tool. A problem is a result too, so that the model can read it. */
 async function called(
   c: Context<AppEnv>,
-  { params: { name = "" } }: Message,
+  { params: { name } }: Message,
   text: string,
   ask: Ask,
 ): Promise<object> {
-  const response = await runTool(name, text, ask).catch((error: unknown) => {
+  const response = await runTool(name ?? "", text, ask).catch((error: unknown) => {
     if (error instanceof Problem) return problemResponse(error, prefixOf(c.env));
     throw error;
   });

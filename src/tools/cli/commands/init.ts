@@ -1,0 +1,111 @@
+import { argument, basePathOption, command, option } from "../command.ts";
+import { Failure } from "../failure.ts";
+import { answer, quoted, styled } from "../output.ts";
+import { makeProject, packIfNeeded } from "../project.ts";
+import type { Change } from "../setup/draft.ts";
+import type { Finding } from "../setup/inspect.ts";
+
+export const init = command({
+  about: "Add Timberline to a Worker's project. Where there is none, make a new project.",
+  notes: "It shows each change. If it can't make one that is needed, it writes nothing and says what to do.",
+  example: "--dry-run",
+  takes: {
+    directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)"),
+    path: basePathOption,
+    isDryRun: option("--dry-run", "show the changes, and write nothing"),
+  },
+  async run({ directory = ".", path, isDryRun = false }) {
+    // Loaded on demand, so that other commands start without the parsers.
+    const { describeEntry, inspectProject } = await import("../setup/inspect.ts");
+    const project = inspectProject(directory, path);
+    if (project === null) {
+      const files = makeProject(directory, { isDryRun });
+      if (isDryRun) await answer({ files }, () => `Would make a project: ${files.join(", ")}`);
+      else await answer({ directory }, newProjectText);
+      return;
+    }
+
+    const { draft, findings } = project;
+    const unfixed = findings.filter(({ isFixed }) => !isFixed);
+    const obstacles = unfixed.filter(({ isWarning }) => !isWarning);
+    if (obstacles.length > 0) {
+      const headline = "Nothing was written. Change this by hand, and run `timberline init` again:";
+      throw new Failure([headline, ...obstacles.map(findingText)].join("\n\n"));
+    }
+    const changes = draft.changes();
+    if (!isDryRun) {
+      if (addsDependency(changes)) packIfNeeded(directory);
+      draft.save();
+    }
+    await answer({ directory, path, isDryRun, changes, unfixed, ...describeEntry(project) }, reportText);
+  },
+});
+
+interface Report {
+  readonly path: string;
+  readonly isDryRun: boolean;
+  readonly changes: readonly Change[];
+  readonly unfixed: readonly Finding[];
+  readonly entry: string;
+  readonly usesHono: boolean;
+  readonly isMounted: boolean;
+}
+
+const addsDependency = (changes: readonly Change[]) => changes.some(({ file }) => file === "package.json");
+
+const findingText = ({ file, lines }: Finding): string => `${file}: ${lines.join("\n  ")}`;
+
+function reportText(report: Report): string {
+  const { changes, unfixed, isDryRun } = report;
+  const paragraphs = changes.map(changeText);
+  if (changes.length === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
+  paragraphs.push(...unfixed.map(findingText));
+  if (changes.some(({ diff }) => diff.some((line) => line.includes("run_worker_first"))))
+    paragraphs.push(
+      "Only the paths in run_worker_first reach your Worker. Check that it has all your routes.",
+    );
+  if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
+
+  if (addsDependency(changes)) paragraphs.push("Install the new dependency: npm install");
+  if (!report.isMounted) paragraphs.push(mountText(report));
+  return paragraphs.join("\n\n");
+}
+
+function changeText({ file, diff }: Change): string {
+  const coloured = diff.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
+  return [styled("bold", file), ...coloured].join("\n");
+}
+
+function mountText({ path, entry, usesHono }: Report): string {
+  const mount = usesHono
+    ? `app.route("${path}", timberline());`
+    : `const api = timberline({ basePath: "${path}" });
+
+  // At the start of fetch(request, env, ctx):
+  const { pathname } = new URL(request.url);
+  if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
+  return `Your code can now use \`client\` and \`handle\`. For the API and the dashboard, add to ${entry}:
+
+  import { timberline } from "timberline";
+  ${mount}
+
+Start your application as usual, open ${path}/ and sign in with your local TIMBERLINE_ADMIN_TOKEN.
+The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhost:PORT${path}.
+The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
+}
+
+function newProjectText({ directory }: { readonly directory: string }): string {
+  const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
+  return `Made a project in ${directory}. Start a cluster on this machine:
+
+${enter}  npm install
+  npm start
+
+Then, in another terminal, append a record and follow the log:
+
+${enter}  echo 'first light' | npx timberline append hello
+  npx timberline tail hello -f
+
+http://127.0.0.1:8787 in a browser shows the log and the nodes.
+README.md says how to add routes and handlers, and how to deploy.`;
+}

@@ -1,0 +1,40 @@
+import type { Environment } from "./config.ts";
+import { type Fault, lacking } from "./draft.ts";
+
+/** The oldest compatibility date with which Timberline was tried. */
+const oldestDate = "2025-04-01";
+
+/** The flags that Timberline needs (decision 37). An application may insist on the opposite, at a risk. */
+const flags = [
+  {
+    flag: "enable_request_signal",
+    opposite: "disable_request_signal",
+    risk: "a read keeps waiting after its client has gone",
+  },
+  {
+    flag: "no_web_socket_compression",
+    opposite: "web_socket_compression",
+    risk: "a hostile client's small frame can unpack to a large message",
+  },
+];
+
+export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<Fault> {
+  const { compatibility_date: date = "", compatibility_flags: present = [] } = settings;
+  // A new date can change how the application behaves, so that is left to its author.
+  if (date < oldestDate) yield { file, text: `Set compatibility_date to "${oldestDate}" or later.` };
+
+  const missing: string[] = [];
+  for (const { flag, opposite, risk } of flags) {
+    if (present.includes(opposite))
+      yield { file, isWarning: true, text: `With the flag ${opposite}, ${risk}.` };
+    else if (!present.includes(flag)) missing.push(flag);
+  }
+  const list = [...path, "compatibility_flags"];
+  if (own.compatibility_flags !== undefined) {
+    for (const value of missing)
+      yield lacking(file, "A compatibility flag is missing.", { path: list, value, isItem: true });
+  } else if (missing.length > 0) {
+    // An environment's list replaces the inherited one.
+    yield lacking(file, "A compatibility flag is missing.", { path: list, value: [...present, ...missing] });
+  }
+}

@@ -1,0 +1,55 @@
+import { clusterNameFrom } from "../../../protocol/http/cluster-name.ts";
+import { originsOf } from "../../../protocol/http/origins.ts";
+import { configuredShards, jurisdictionOf, regionsOf } from "../../../protocol/platform/placement.ts";
+import { checkVariables, keysUrlOf, loggedShare } from "../../../protocol/platform/variables.ts";
+import type { Vars } from "../../../protocol/platform/vars.ts";
+import { isLocalVariable } from "../../local/variables.ts";
+import { describeError } from "../failure.ts";
+import type { Environment } from "./config.ts";
+import type { Fault } from "./draft.ts";
+
+/** The variables must be known, and have values that the Worker accepts. */
+export function* variableFaults({ file, settings }: Environment): Generator<Fault> {
+  const vars: Record<string, string> = {};
+  for (const [name, value] of Object.entries(settings.vars ?? {})) {
+    if (!name.startsWith("TIMBERLINE_")) continue;
+    if (name === "TIMBERLINE_LOCAL") {
+      yield { file, text: `${name} can open a deployed API to everyone. Move it from vars to .dev.vars.` };
+    } else if (!isLocalVariable(name)) {
+      yield { file, isWarning: true, text: `Timberline has no variable ${name}. Check its spelling.` };
+    } else if (/_(TOKEN|SECRET)/.test(name)) {
+      yield { file, isWarning: true, text: `${name} is a secret. Set it with \`wrangler secret put\`.` };
+    } else if (typeof value !== "string") {
+      yield { file, text: `${name} must be a string. Write "${value}".` };
+    } else {
+      vars[name] = value;
+    }
+  }
+  const wrong = [...refusals(vars, checks)];
+  for (const text of wrong) yield { file, text };
+  if (wrong.length > 0) return;
+  // These values may be right after all: code can set the regions, and the audience can be a secret.
+  for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
+}
+
+type Check = (vars: Vars) => unknown;
+
+/** The functions with which the Worker reads its variables. Each throws if a value is wrong. */
+const checks: readonly Check[] = [
+  checkVariables,
+  clusterNameFrom,
+  configuredShards,
+  loggedShare,
+  originsOf,
+  (vars) => (vars.TIMBERLINE_REGIONS === undefined ? jurisdictionOf(vars) : regionsOf(vars)),
+];
+
+function* refusals(vars: Vars, all: readonly Check[]): Generator<string> {
+  for (const check of all) {
+    try {
+      check(vars);
+    } catch (error) {
+      yield describeError(error);
+    }
+  }
+}
