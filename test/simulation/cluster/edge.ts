@@ -17,7 +17,12 @@ export class Edge {
   readonly #world: SplitWorld;
   readonly #network: ClusterNetwork;
   readonly #region: Region;
-  readonly #api = createApi({ ...isolate, nodes: () => this.#nodes });
+  readonly #api = createApi({
+    now: isolate.now,
+    random: isolate.random,
+    sleep: isolate.sleep,
+    nodes: () => this.#nodes,
+  });
   readonly #app = createApp(this.#api);
   #nodes: Nodes;
   /** How to break each request in flight. */
