@@ -116,16 +116,22 @@ export async function encodeBatch<In>(
   schema: Schema<In>,
   records: readonly RecordInput<In>[],
 ): Promise<string[]> {
-  if (schema !== undefined) await Promise.all(records.map((record) => parsed(schema, jsonOf(record), null)));
+  if (schema !== undefined) await Promise.all(records.map((record) => parsed(schema, asRead(record), null)));
   return records.map((record) => encoded(record as Partial<LogRecord>));
 }
 
 /** The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is asynchronous. */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
-  const result = schema?.["~standard"].validate(jsonOf(record));
+  const result = schema?.["~standard"].validate(asRead(record));
   if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
   if (result !== undefined) checked(result, null);
   return encoded(record as Partial<LogRecord>);
+}
+
+/** A value as its readers will get it. A `Date` would pass `z.date()` here, and fail there as a string. */
+function asRead(record: Parameters<typeof jsonOf>[0]): unknown {
+  const text: string | undefined = JSON.stringify(jsonOf(record));
+  return text && JSON.parse(text);
 }
 
 /** Throws a `TypeError` unless a `jsonText` is one value. Otherwise it could add records to a batch. */

@@ -149,6 +149,7 @@ class Lease {
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
         if (isProblem(refusal, "version-mismatch")) this.#version = refusal.problem.version;
+        else if (isProblem(refusal, "misconfigured")) throw error;
         else if (isProblem(refusal, "lease-held") || (mayWait && !isRefusal(refusal)))
           await pause((this.#ms / 10) * (0.5 + Math.random()), this.signal);
         else throw error;

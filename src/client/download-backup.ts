@@ -108,7 +108,7 @@ async function* received(
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
     const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
-    if (isWrongAddress || isRefusal(error) || isFinal) throw error;
+    if (isWrongAddress || isRefusal(error) || isProblem(error, "misconfigured") || isFinal) throw error;
     onLost(error);
   }
 }

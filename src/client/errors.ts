@@ -41,8 +41,7 @@ export function isProblem<Kind extends Problem["kind"]>(
 /** Whether the server itself refused. An error of a proxy, such as the login page of a hotel's network, may go away. */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
-  const { status, kind } = error.problem;
-  if (kind === "misconfigured") return true;
+  const { status } = error.problem;
   // 429: too much is in flight, so a later attempt may succeed.
   return status >= 400 && status < 500 && status !== 429;
 }

@@ -47,6 +47,7 @@ export function defineLog<Name extends string, In, Out>(
 ): [ParamsIn<Name>] extends [never] ? LogDefinition<In, Out> : LogFamily<ParamsIn<Name>, In, Out>;
 export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition | LogFamily {
   const invalid = (rule: string) => new TypeError(`The log "${name}": ${rule}.`);
+  if (schema?.["~standard"] === undefined) throw invalid("it needs a Standard Schema, such as z.object({})");
   const parts = name.split("/");
   const params = parts.filter(paramIn);
   if (!parts.every((part) => paramIn(part) || namePart.test(part)))

@@ -3,6 +3,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem, Problem } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
+import { NoSqliteError } from "../protocol/transport/classes.ts";
 import type { HandlerRequest, IdleRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
@@ -65,7 +66,8 @@ export class LeaderCall<R extends LeaderRequest> {
       const answer = await this.#untilAnswered();
       if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
     } catch (error) {
-      if (!attempts.mayHaveHappened || !(error instanceof Problem)) throw error;
+      const saysNothingHappened = error instanceof Problem || error instanceof NoSqliteError;
+      if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
     }
     throw attempts.problem();
   }

@@ -88,3 +88,10 @@ describe("a client whose address is a path", () => {
     await expect(log.producer().append({ json: 1 })).rejects.toThrow("Outside of a page");
   });
 });
+
+it("a value that its readers would reject is not sent, and a definition needs a schema", async () => {
+  const client = new Timberline({ url: "https://log.example", fetch: () => expect.unreachable() });
+  const dates = client.log(defineLog("dates", z.date()));
+  await expect(dates.append({ json: new Date() })).rejects.toThrow("does not fit the schema");
+  expect(() => defineLog("dates", undefined as never)).toThrow("Standard Schema");
+});

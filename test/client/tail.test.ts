@@ -87,19 +87,17 @@ describe("a live reader", () => {
     expect(deleted.requests).toHaveLength(1);
   });
 
-  it.each([
-    ["forbidden", 403],
-    ["misconfigured", 500],
-  ])("waits for a server that is away, but not after %s", async (kind, status) => {
+  it("waits for a server that is away or badly deployed, but not after a refusal", async () => {
     const server = new FakeServer({ retryForMs: 0 });
     const values = valuesOf(server);
     const socket = await server.socket(0);
     const away = [
       new TypeError("offline"),
       problem("no-leader", 503),
+      problem("misconfigured", 500),
       new Response("Log in!", { status: 403 }),
     ];
-    server.answers.push(...away, problem(kind, status));
+    server.answers.push(...away, problem("forbidden", 403));
     socket.lose();
     await expect(values).rejects.toMatchObject({ problem: { kind } });
     expect(server.requests).toHaveLength(5);

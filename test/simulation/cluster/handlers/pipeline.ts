@@ -117,7 +117,9 @@ export class Pipeline {
 
   #isIdle(ledger: Ledger): boolean {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
-    return running.every(({ status }) => status?.asleep) && valuesIn(ledger, keys.due).length === 0;
+    // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
+    const rests = ({ status, hasAlarm }: Machine) => status?.asleep || (status?.leader === null && !hasAlarm);
+    return running.every(rests) && valuesIn(ledger, keys.due).length === 0;
   }
 
   #voters({ shard, configuration }: Ledger): readonly Machine[] {
