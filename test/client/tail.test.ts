@@ -99,8 +99,8 @@ describe("a live reader", () => {
     ];
     server.answers.push(...away, problem("forbidden", 403));
     socket.lose();
-    await expect(values).rejects.toMatchObject({ problem: { kind } });
-    expect(server.requests).toHaveLength(5);
+    await expect(values).rejects.toMatchObject({ problem: { kind: "forbidden" } });
+    expect(server.requests).toHaveLength(6);
   });
 
   it("asks for another token when one has expired", async () => {
