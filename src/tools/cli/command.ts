@@ -130,8 +130,9 @@ export const basePathOption = option(
 );
 
 function basePath(text: string): string {
-  if (/^(\/[\w.~-]+)+\/?$/.test(text)) return text.replace(/\/$/, "");
-  throw new InvalidArgumentError("It is a path below the root, such as /api/log.");
+  if (text === "/") return text;
+  if (/^(\/(?!\.\.?(\/|$))[\w.~-]+)+\/?$/.test(text)) return text.replace(/\/$/, "");
+  throw new InvalidArgumentError('It is a path such as /api/log, with no segment "." or "..".');
 }
 
 export function shardId(text: string): string {

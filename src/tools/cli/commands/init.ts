@@ -16,9 +16,12 @@ export const init = command({
   },
   async run({ directory = ".", path, isDryRun = false }) {
     // Loaded on demand, so that other commands start without the parsers.
-    const { describeEntry, inspectProject } = await import("../setup/inspect.ts");
+    const { applicationAround, describeEntry, inspectProject } = await import("../setup/inspect.ts");
     const project = inspectProject(directory, path);
     if (project === null) {
+      const around = applicationAround(directory);
+      if (around !== undefined)
+        throw new Failure(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
       const files = makeProject(directory, { isDryRun });
       if (isDryRun) await answer({ files }, () => `Would make a project: ${files.join(", ")}`);
       else await answer({ directory }, newProjectText);
@@ -77,19 +80,23 @@ function changeText({ file, diff }: Change): string {
 }
 
 function mountText({ path, entry, usesHono }: Report): string {
+  const atRoot = `// At the end of fetch(request, env, ctx):
+  return api.fetch(request, env, ctx);`;
+  const belowPath = `// At the start of fetch(request, env, ctx):
+  const { pathname } = new URL(request.url);
+  if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
+  const dashboard = path === "/" ? path : `${path}/`;
   const mount = usesHono
     ? `app.route("${path}", timberline());`
     : `const api = timberline({ basePath: "${path}" });
 
-  // At the start of fetch(request, env, ctx):
-  const { pathname } = new URL(request.url);
-  if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
+  ${path === "/" ? atRoot : belowPath}`;
   return `Your code can now use \`client\` and \`handle\`. For the API and the dashboard, add to ${entry}:
 
   import { timberline } from "timberline";
   ${mount}
 
-Start your application as usual, open ${path}/ and sign in with your local TIMBERLINE_ADMIN_TOKEN.
+Start your application as usual, open ${dashboard} and sign in with your local TIMBERLINE_ADMIN_TOKEN.
 The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhost:PORT${path}.
 The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
 }

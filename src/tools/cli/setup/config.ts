@@ -16,8 +16,13 @@ const migration = z
   .partial();
 
 const binding = z.object({ name: z.string(), class_name: z.string(), script_name: z.string().optional() });
+const objects = z.object({ bindings: z.array(binding).optional() });
 const declaration = z.object({ type: z.string(), storage: z.string(), state: z.string() }).partial();
-const assets = z.object({ not_found_handling: z.string(), run_worker_first: names.or(z.boolean()) });
+const assets = z.object({
+  directory: z.string(),
+  not_found_handling: z.string(),
+  run_worker_first: names.or(z.boolean()),
+});
 
 /** The settings that an environment takes from the top level, unless it has its own. */
 const inherited = z.object({
@@ -31,7 +36,9 @@ const inherited = z.object({
 
 const section = inherited
   .extend({
-    durable_objects: z.object({ bindings: z.array(binding).optional() }),
+    durable_objects: objects,
+    previews: z.object({ durable_objects: objects.optional() }),
+    pages_build_output_dir: z.string(),
     vars: z.record(z.string(), z.unknown()),
     secrets: z.object({ required: names.optional() }),
   })

@@ -34,8 +34,18 @@ export function parseDocument(file: string, text: string): Table {
   throw new Error(`${jsonc.printParseErrorCode(first.error)} in line ${line}`);
 }
 
-/** An addition as a document of its own, for a user who edits the file by hand. */
-export function snippetOf(file: string, addition: Addition): string {
+/** How to make an addition by hand. It names the parents, since a pasted copy could repeat their keys. */
+export function adviceOn(file: string, addition: Addition): string {
+  const { path, value, isItem } = addition;
+  const snippet = snippetOf(file, addition);
+  if (file.endsWith(".toml") && typeof value === "object" && !Array.isArray(value)) return `Add:\n${snippet}`;
+  if (isItem) return `Add to the list ${path.join(".")}:\n${JSON.stringify(value)}`;
+  const parent = path.slice(0, -1).join(".") || "the top level";
+  return `Add to ${parent}:\n${snippetOf(file, { path: path.slice(-1), value })}`;
+}
+
+/** An addition as a document of its own. */
+function snippetOf(file: string, addition: Addition): string {
   const document = added({}, addition);
   return file.endsWith(".toml") ? toml.stringify(document).trim() : JSON.stringify(document).slice(1, -1);
 }

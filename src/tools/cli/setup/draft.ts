@@ -1,7 +1,18 @@
+import { isUtf8 } from "node:buffer";
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { resolve } from "node:path";
-import { type Addition, snippetOf, withAddition } from "./documents.ts";
+import { type Addition, adviceOn, withAddition } from "./documents.ts";
+import { excludes } from "./patterns.ts";
 
 /** Something that is wrong in a project's file. `doctor` reports it, and `init` fixes it if it can. */
 export interface Fault {
@@ -16,8 +27,8 @@ export interface Fault {
 
 /** The fault of a JSON or TOML file that lacks a value. */
 export function lacking(file: string, what: string, addition: Addition): Fault {
-  const snippet = snippetOf(file, addition);
-  return { file, text: `${what} Add:\n${snippet}`, fix: (text) => withAddition(file, text, addition) };
+  const advice = adviceOn(file, addition);
+  return { file, text: `${what} ${advice}`, fix: (text) => withAddition(file, text, addition) };
 }
 
 export interface Change {
@@ -60,6 +71,23 @@ export class Draft {
     return this.#changed.get(file) ?? readFileSync(resolve(this.directory, file), "utf8");
   }
 
+  /** Whether a file survives being read and written as UTF-8. A zero byte is a sign of UTF-16. */
+  isUtf8(file: string): boolean {
+    if (this.#changed.has(file) || !this.has(file)) return true;
+    const bytes = readFileSync(resolve(this.directory, file));
+    return isUtf8(bytes) && !bytes.includes(0);
+  }
+
+  isLink(file: string): boolean {
+    return lstatSync(resolve(this.directory, file), { throwIfNoEntry: false })?.isSymbolicLink() ?? false;
+  }
+
+  /** Whether an existing file is a symbolic link to one that this repository does not ignore. */
+  linksIntoGit(file: string): boolean {
+    if (!this.isLink(file)) return false;
+    return this.#git("check-ignore", "--quiet", "--", realpathSync(resolve(this.directory, file))) === 1;
+  }
+
   /** How the draft differs from the files on disk. */
   changes(): readonly Change[] {
     const onDisk = new Draft(this.directory);
@@ -84,11 +112,11 @@ export class Draft {
 
   isIgnored(file: string): boolean {
     if (this.isTracked(file)) return false;
-    const lines = this.read(".gitignore").split(/\r?\n/);
     const status = this.#git("check-ignore", "--quiet", "--", file);
-    if (status === 0 || lines.includes(file)) return true;
-    // Any status but 0 and 1 means that the project has no repository yet.
-    return status !== 1 && lines.some((line) => line.endsWith("*") && file.startsWith(line.slice(0, -1)));
+    if (status === 0) return true;
+    if (status === 1 && !this.#changed.has(".gitignore")) return false;
+    // Git does not know the draft, or the project has no repository yet.
+    return excludes(this.read(".gitignore"), file);
   }
 
   #git(...args: readonly string[]): number | null {

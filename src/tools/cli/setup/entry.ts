@@ -23,9 +23,9 @@ function exportsOf(draft: Draft, file: string, seen = new Set<string>()): readon
   const code = codeOf(draft, file);
   const all = (pattern: RegExp) => Array.from(code.matchAll(pattern), ([, found = ""]) => found);
   const declared = all(/(?:^|[;}])\s*export\s+(?:(?:class|const|let|var)\s+)?(\w+)/gm);
-  const listed = all(/(?:^|[;}])\s*export\s*\{([^}]*)(?=\})/gm)
+  const listed = all(/(?:^|[;}])\s*export\s*(?:(?:const|let|var)\s*)?\{([^}]*)(?=\})/gm)
     .flatMap((list) => list.replaceAll(/\/\/.*|\/\*.*?\*\//g, "").split(","))
-    .map((item) => item.trim().replace(/^\S+\s+as\s+/, ""));
+    .map((item) => item.trim().replace(/^\S+(\s+as\s+|\s*:\s*)/, ""));
   const forwarded = all(/^\s*export\s*\*\s*from\s*["'](.+?)["']/gm).flatMap((specifier) => {
     if (specifier === "timberline") return classNames;
     const other = resolveImport(draft, file, specifier);
@@ -48,12 +48,15 @@ export function* entryFaults({ file, name, own: { main } }: Environment, draft: 
     return;
   }
   const entry = normalize(main);
+  yield* sourceFaults(draft, entry);
   const exported = exportsOf(draft, entry);
   const missing = classNames.filter((one) => !exported.includes(one));
   if (missing.length === 0) return;
   const line = `export { ${missing.join(", ")} } from "timberline";`;
   if (isGenerated(draft, entry)) {
-    yield { file, text: ownEntryAdvice(main, line) };
+    const ownBuild = `If you build ${main} from an entry of your own, add this line there, and build it:`;
+    const first = isFileName(main) ? `${ownBuild}\n${line}\nOtherwise: ` : "";
+    yield { file, text: first + ownEntryAdvice(main, line) };
   } else if (!exported.includes("default")) {
     yield { file: entry, text: `It must be an ES module with a default export, and this line:\n${line}` };
   } else {
@@ -62,9 +65,22 @@ export function* entryFaults({ file, name, own: { main } }: Environment, draft: 
   }
 }
 
+/** The classes must come from a module that exists. Only a warning, because a bundler may have an alias. */
+function* sourceFaults(draft: Draft, file: string): Generator<Fault> {
+  const statements = /\{[^{}]*\bTimberline(?:Node|Runner)\b[^{}]*\}\s*from\s*["'](.+?)["']/g;
+  for (const [, specifier = ""] of codeOf(draft, file).matchAll(statements)) {
+    const isPackage = specifier === "timberline" || draft.read("package.json").includes(`"${specifier}":`);
+    const isAlias = /^(@\/|[~#$])/.test(specifier);
+    if (isPackage || isAlias || resolveImport(draft, file, specifier) !== undefined) continue;
+    const text = `It takes Timberline's classes from "${specifier}". Did you mean "timberline"?`;
+    yield { file, isWarning: true, text };
+  }
+}
+
+const isFileName = (main: string): boolean => /\.[cm]?[jt]sx?$/.test(main) && !main.startsWith("@");
+
 function ownEntryAdvice(main: string, line: string): string {
-  const isFile = /\.[cm]?[jt]sx?$/.test(main) && !main.startsWith("@");
-  const specifier = isFile ? `./${main.replace(/^\.\//, "")}` : main;
+  const specifier = isFileName(main) ? `./${main.replace(/^\.\//, "")}` : main;
   const advice = `${main} is missing, generated or part of a package, so it can't export Timberline's classes.
 Set \`main\` to a new file worker.ts with these lines:
 import app from "${specifier}";

@@ -1,3 +1,4 @@
+import { dirname, resolve, sep } from "node:path";
 import { describeError } from "../failure.ts";
 import { ownDependency } from "../project.ts";
 import { assetFaults } from "./assets.ts";
@@ -51,7 +52,13 @@ export function inspectProject(directory: string, basePath: string): Inspection 
   if (file === undefined) return null;
   const hasTimberline = /timberline_?(node|runner)/i.test(draft.read(file));
   const findings: Finding[] = [];
-  for (const fault of faultsOf(draft, file, basePath)) {
+  const refused = new Set<string>();
+  for (let fault of faultsOf(draft, file, basePath)) {
+    if (refused.has(fault.file)) continue;
+    if ((fault.fix || !fault.isWarning) && !draft.isUtf8(fault.file)) {
+      refused.add(fault.file);
+      fault = { file: fault.file, text: "It is not encoded in UTF-8. Save it as UTF-8." };
+    }
     const before = draft.read(fault.file);
     const after = fault.fix?.(before) ?? null;
     if (after !== null) draft.write(fault.file, after);
@@ -63,6 +70,23 @@ export function inspectProject(directory: string, basePath: string): Inspection 
     });
   }
   return { file, hasTimberline, findings, draft };
+}
+
+/** The folder of the application whose Worker's entry is inside `directory`, if there is one further up. */
+export function applicationAround(directory: string): string | undefined {
+  const inner = resolve(directory);
+  for (let folder = dirname(inner); folder !== dirname(folder); folder = dirname(folder)) {
+    const draft = new Draft(folder);
+    const file = configFileOf(draft);
+    if (file === undefined) continue;
+    try {
+      const { main } = parseDocument(file, draft.read(file));
+      if (typeof main === "string" && resolve(folder, main).startsWith(inner + sep)) return folder;
+    } catch {
+      // Another project's broken configuration does not prevent a new project.
+    }
+  }
+  return undefined;
 }
 
 /** What the advice on mounting the API depends on. */
@@ -78,6 +102,13 @@ function* faultsOf(draft: Draft, file: string, basePath: string): Generator<Faul
     environments = environmentsOf(draft, file);
   } catch (error) {
     yield unreadable(file, error);
+    return;
+  }
+  if (environments[0]?.own.pages_build_output_dir !== undefined) {
+    const text = `A Pages project can't contain Durable Objects. Give Timberline a Worker of its own with
+\`timberline init ../log\`, or migrate this project to Workers first:
+https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate-from-pages/`;
+    yield { file, text };
     return;
   }
   for (const rule of rules) {

@@ -4,7 +4,15 @@ import { type Draft, type Fault, lacking } from "./draft.ts";
 
 export const classNames: readonly string[] = Object.values(classOf);
 
-export function* bindingFaults({ file, path, settings }: Environment): Generator<Fault> {
+/** Previews inherit no bindings, so they need their own. */
+export function* bindingFaults({ file, path, own }: Environment): Generator<Fault> {
+  yield* bindingFaultsIn(file, path, own);
+  if (own.previews === undefined) return;
+  for (const fault of bindingFaultsIn(file, [...path, "previews"], own.previews))
+    yield { ...fault, text: `Previews: ${fault.text}` };
+}
+
+function* bindingFaultsIn(file: string, path: readonly string[], settings: Settings): Generator<Fault> {
   for (const [name, className] of Object.entries(classOf)) {
     const binding = settings.durable_objects?.bindings?.find((one) => one.name === name);
     if (binding === undefined) {

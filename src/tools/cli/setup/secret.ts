@@ -1,14 +1,16 @@
 import { randomBytes } from "node:crypto";
+import { join, relative, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { type Environment, environmentsOf } from "./config.ts";
 import { withLines } from "./documents.ts";
 import { type Draft, type Fault, lacking } from "./draft.ts";
+import { excludes } from "./patterns.ts";
 
 const secretName = "TIMBERLINE_ADMIN_TOKEN";
 
 /** The files from which Wrangler takes local secrets: one `.dev.vars` file, or else all `.env` files. */
-function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
+export function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
   const suffixes = name === null ? [""] : ["", `.${name}`];
   const devVars = suffixes.map((suffix) => `.dev.vars${suffix}`).findLast((file) => draft.has(file));
   if (devVars !== undefined) return [devVars];
@@ -39,13 +41,38 @@ export function* secretFaults(environment: Environment, draft: Draft): Generator
       ? trackedSecrets(file)
       : { file: ".gitignore", isWarning: true, text, fix: (old) => withLines(old, file) };
   }
+  for (const file of holders) {
+    if (draft.linksIntoGit(file))
+      yield { file, isWarning: true, text: `It links to a file with ${secretName} that git doesn't ignore.` };
+    yield* publishedSecret(file, environmentsOf(draft, environment.file), draft);
+  }
   if (holders.length > 0 && settings.secrets && !settings.secrets.required?.includes(secretName)) {
     const addition = { path: [...path, "secrets", "required"], value: secretName, isItem: true } as const;
     yield lacking(environment.file, "Wrangler loads only the secrets that are listed.", addition);
   }
 }
 
+/** Wrangler publishes each file in the assets' directory that `.assetsignore` does not exclude. */
+function* publishedSecret(
+  holder: string,
+  environments: readonly Environment[],
+  draft: Draft,
+): Generator<Fault> {
+  for (const directory of environments.flatMap(({ own }) => own.assets?.directory ?? [])) {
+    const asset = relative(resolve(draft.directory, directory), resolve(draft.directory, holder));
+    const rule = asset.replaceAll("\\", "/");
+    const file = join(directory, ".assetsignore");
+    if (rule.startsWith("../") || excludes(draft.read(file), rule)) continue;
+    const text = `The secret in ${holder} would be published with your assets. Add:\n${rule}`;
+    yield { file, text, fix: (old) => withLines(old, rule) };
+  }
+}
+
 function missingSecret(file: string, draft: Draft): Fault {
+  if (draft.isLink(file)) {
+    const text = `It is a symbolic link. If its target is private, add a random ${secretName} there.`;
+    return { file, isWarning: true, text };
+  }
   if (draft.isTracked(file)) return trackedSecrets(file);
   return {
     file,

@@ -1,3 +1,4 @@
+import { parseEnv } from "node:util";
 import { clusterNameFrom } from "../../../protocol/http/cluster-name.ts";
 import { originsOf } from "../../../protocol/http/origins.ts";
 import { configuredShards, jurisdictionOf, regionsOf } from "../../../protocol/platform/placement.ts";
@@ -6,17 +7,19 @@ import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
 import type { Environment } from "./config.ts";
-import type { Fault } from "./draft.ts";
+import type { Draft, Fault } from "./draft.ts";
+import { secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
-export function* variableFaults({ file, settings }: Environment): Generator<Fault> {
+export function* variableFaults(environment: Environment, draft: Draft): Generator<Fault> {
+  const { file, settings } = environment;
   const vars: Record<string, string> = {};
   for (const [name, value] of Object.entries(settings.vars ?? {})) {
     if (!name.startsWith("TIMBERLINE_")) continue;
     if (name === "TIMBERLINE_LOCAL") {
       yield { file, text: `${name} can open a deployed API to everyone. Move it from vars to .dev.vars.` };
     } else if (!isLocalVariable(name)) {
-      yield { file, isWarning: true, text: `Timberline has no variable ${name}. Check its spelling.` };
+      yield unknownVariable(file, name);
     } else if (/_(TOKEN|SECRET)/.test(name)) {
       yield { file, isWarning: true, text: `${name} is a secret. Set it with \`wrangler secret put\`.` };
     } else if (typeof value !== "string") {
@@ -30,6 +33,31 @@ export function* variableFaults({ file, settings }: Environment): Generator<Faul
   if (wrong.length > 0) return;
   // These values may be right after all: code can set the regions, and the audience can be a secret.
   for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
+  yield* localFaults(secretFilesOf(environment, draft), draft, vars);
+}
+
+const unknownVariable = (file: string, name: string): Fault => ({
+  file,
+  isWarning: true,
+  text: `Timberline has no variable ${name}. Check its spelling.`,
+});
+
+/** Names that belong only in local files. The command line reads the last two. */
+const localOnly = ["TIMBERLINE_LOCAL", "TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
+
+/** Checks `.dev.vars` or the `.env` files. Each overrides the configuration and the files before it. */
+function* localFaults(files: readonly string[], draft: Draft, configured: Vars): Generator<Fault> {
+  const vars = { ...configured };
+  const origins = new Map<string, string>();
+  for (const file of files) {
+    const own = parseEnv(draft.read(file));
+    for (const name of Object.keys(own).filter((one) => one.startsWith("TIMBERLINE_")))
+      if (!isLocalVariable(name) && !localOnly.includes(name)) yield unknownVariable(file, name);
+    Object.assign(vars, own);
+    for (const text of refusals(vars, checks)) origins.set(text, origins.get(text) ?? file);
+  }
+  const left = new Set(refusals(vars, checks));
+  for (const [text, file] of origins) if (left.has(text)) yield { file, text };
 }
 
 type Check = (vars: Vars) => unknown;

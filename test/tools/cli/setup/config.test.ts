@@ -4,7 +4,7 @@ import {
   unstable_readConfig as readConfig,
   unstable_getDurableObjectClassNameToUseSQLiteMap as sqliteClasses,
 } from "wrangler";
-import { withAddition } from "../../../../src/tools/cli/setup/documents.ts";
+import { adviceOn, withAddition } from "../../../../src/tools/cli/setup/documents.ts";
 import { configWith, Project } from "./project.ts";
 
 const head = 'name = "shop" # note 1\nmain = "index.ts"\ncompatibility_date = "2026-10-20"\n';
@@ -106,6 +106,8 @@ test.each([
   ["Set compatibility_date", { compatibility_date: "2025-01-01" }],
   ["flag disable_request_signal", { compatibility_flags: ["disable_request_signal"] }],
   ["unpack to a large message", { compatibility_flags: ["web_socket_compression"] }],
+  ["A Pages project", { main: undefined, pages_build_output_dir: "dist" }],
+  ["and build it", { main: "dist/index.js" }],
   ["Set `main`", { main: undefined }],
   ["durable_objects.bindings", { durable_objects: { bindings: {} } }],
   ["Environment eu: TIMBERLINE_PLAN", { env: { eu: { vars: { TIMBERLINE_PLAN: "pro" } } } }],
@@ -118,4 +120,24 @@ test.each([
   ["is a secret", { vars: { TIMBERLINE_JWT_SECRET: "x" } }],
 ])("a fault that only the user can fix: %s", (advice, settings) => {
   expect(new Project(configWith(settings)).fix()).toEqual([expect.stringContaining(advice)]);
+});
+
+test("previews get the bindings too", () => {
+  const project = new Project(configWith({ previews: {} }));
+  expect(project.fix()).toEqual([]);
+  const config = readConfig({ config: join(project.directory, "wrangler.jsonc") }, { hideWarnings: true });
+  expect(config.previews?.durable_objects).toEqual(config.durable_objects);
+});
+
+test.each(["a.json", "a.toml"])("advice for %s repeats no key that may exist", (file) => {
+  expect(adviceOn(file, { path: ["flags"], value: "x", isItem: true })).toBe('Add to the list flags:\n"x"');
+  expect(adviceOn(file, { path: ["env", "eu", "flags"], value: [] })).toMatch(/^Add to env.eu:\n"?flags/);
+});
+
+test.each([".dev.vars", ".env"])("the variables in %s are checked", (file) => {
+  const text = "TIMBERLINE_URL=x\nTIMBERLINE_TOKEN=x\nTIMBERLINE_REGOINS=x\nTIMBERLINE_PLAN=pro";
+  expect(new Project({ ...configWith({}), [file]: text }).fix()).toEqual([
+    expect.stringContaining("no variable TIMBERLINE_REGOINS"),
+    expect.stringContaining("TIMBERLINE_PLAN"),
+  ]);
 });

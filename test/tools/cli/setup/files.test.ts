@@ -1,4 +1,6 @@
 import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { entry } from "../program.ts";
 import { configWith, type Files, Project } from "./project.ts";
@@ -16,6 +18,8 @@ describe("the Worker's entry", () => {
       'export { TimberlineNode } from "timberline";',
     ],
     [`app.get("/*", () => <p>It's</p>);\n${line}\n/** The app. */`, ""],
+    [`export const ${classes} = all;`, ""],
+    ["export const { a: TimberlineNode, b: TimberlineRunner } = all;", ""],
     ['export * from "./objects.js";', ""],
     ["export class TimberlineNode {}\nexport const TimberlineRunner = wrap(Runner);", ""],
   ])("gets only the exports that it lacks: %j", (code, added) => {
@@ -23,6 +27,11 @@ describe("the Worker's entry", () => {
     const project = new Project({ ...config, "index.ts": text, "objects.ts": line });
     expect(project.fix()).toEqual([]);
     expect(project.files()["index.ts"]?.replace(text, "").trim()).toBe(added);
+  });
+
+  test.each(["timberlin", "./missing.ts"])("an export from %s is reported", (source) => {
+    const project = new Project({ ...config, "index.ts": line.replace("timberline", source) });
+    expect(project.fix()).toEqual([expect.stringContaining(`from "${source}"`)]);
   });
 
   test.each([
@@ -47,6 +56,8 @@ describe("the local secret", () => {
 
   test.each<[Files, string[]]>([
     [{}, [".dev.vars"]],
+    [{ ".gitignore": ".dev.vars\n!.dev.vars" }, [".dev.vars"]],
+    [{ ".gitignore": ".dev*\n!/*.var?" }, [".dev.vars"]],
     [{ ".dev.vars": "A=1", ".env": "B=1" }, [".dev.vars"]],
     [{ ".env": "A=1", ".gitignore": ".env*" }, [".env"]],
     [{ ".env": "PUBLIC=1" }, [".env.local"]],
@@ -70,6 +81,25 @@ describe("the local secret", () => {
     git(project, "add", ".");
     expect(project.fix()).toEqual([expect.stringContaining("git rm --cached .dev.vars")]);
     expect(holders(project)).toEqual([]);
+  });
+
+  test("never goes through a symbolic link, and is reported if git sees it there", () => {
+    const project = new Project({ ...config, shared: "A=1" });
+    git(project, "init", "--quiet");
+    symlinkSync("shared", join(project.directory, ".dev.vars"));
+    expect(project.fix()).toEqual([expect.stringContaining("symbolic link")]);
+    expect(holders(project)).toEqual([]);
+    writeFileSync(join(project.directory, "shared"), `TIMBERLINE_ADMIN_TOKEN=${"a".repeat(64)}`);
+    expect(project.fix()).toEqual([expect.stringContaining("git doesn't ignore")]);
+  });
+
+  test.each([
+    ["./", ".dev.vars\n"],
+    ["public", undefined],
+  ])("stays out of the assets in %s", (directory, rules) => {
+    const project = new Project(configWith({ env: { site: { assets: { directory } } } }));
+    expect(project.fix()).toEqual([]);
+    expect(project.files()[join(directory, ".assetsignore")]).toBe(rules);
   });
 
   test("joins a list of required secrets", () => {
@@ -100,7 +130,30 @@ describe("with a single-page fallback", () => {
     expect(setUp(before, "", basePath)).toEqual({ left: [], rules });
   });
 
+  const plain = (more = "") => `const worker = {
+    fetch(request, env) {
+      const url = new URL(request.url);
+      if (url.pathname.startsWith("/api/")) return Response.json({});
+      ${more}
+      return new Response(null, { status: 404 });
+    },
+  };`;
+
+  test("a Worker without Hono gets the list too", () => {
+    expect(setUp(undefined, plain())).toEqual({ left: [], rules: ["/api/*"] });
+  });
+
   test.each([
+    plain('const p = url.pathname; if (p.endsWith(".xml")) return feed();'),
+    plain("if (url.pathname === env.HOOK) return hook();"),
+    plain('if (request.headers.has("Upgrade")) return socket();'),
+    plain('if (request.method === "POST") return hook();').replaceAll("request", "r"),
+    plain().replace("if (", "if (!"),
+    plain().replace("404", "200"),
+    'app.use("*", guard);',
+    "app.notFound(proxy);",
+    "app.get(path, page);",
+    'app.on("POST", "hook", pay);',
     'app.post("/login", logIn);',
     'app.post("*", proxy);',
     'import "./hooks";',
@@ -110,9 +163,12 @@ describe("with a single-page fallback", () => {
     expect(setUp(undefined, code)).toEqual({ left: [expect.stringContaining("add all routes")] });
   });
 
-  test.each(["!/api/*", "/api/log/mine"])("the rule %s is a conflict", (rule) => {
-    expect(setUp(["/x", rule]).left).toEqual([expect.stringContaining("overlaps")]);
-  });
+  test.each(["!/api/*", "!/api/log/v1/*", "!/*/v1/*", "/api/log/mine"])(
+    "the rule %s is a conflict",
+    (rule) => {
+      expect(setUp(["/x", rule]).left).toEqual([expect.stringContaining("overlaps")]);
+    },
+  );
 });
 
 test("a missing dependency is added", () => {
@@ -151,6 +207,30 @@ describe("the commands", () => {
     const { stdout } = run(project, "init");
     expect(stdout).toContain('app.route("/api/log", timberline());');
     expect(stdout.match(/^.(?= compatibility_flags)/gm)).toEqual(["-", "+"]);
+  });
+
+  test("init writes nothing if a file is not UTF-8", () => {
+    const project = new Project(config);
+    const latin = Buffer.from("// café\nexport default {};", "latin1");
+    writeFileSync(join(project.directory, "index.ts"), latin);
+    writeFileSync(join(project.directory, ".dev.vars"), "A=1", "utf16le");
+    const before = project.files();
+    expect(run(project, "init").stderr).toMatch(/index.ts: .*UTF-8.\s+.dev.vars: .*UTF-8/);
+    expect(project.files()).toEqual(before);
+    expect(readFileSync(join(project.directory, "index.ts"))).toEqual(latin);
+  });
+
+  test("init makes no project in an application's source folder", () => {
+    const project = new Project(configWith({ main: "src/index.ts" }));
+    expect(run(project, "init", "src", "--dry-run").stderr).toContain("part of an application");
+    expect(run(project, "init", "other", "--dry-run").stdout).toContain("Would make a project");
+  });
+
+  test("the path may be the root, but can't leave it", () => {
+    const project = new Project(config);
+    expect(run(project, "init", "--path", "/../x").stderr).toContain("no segment");
+    expect(run(project, "init", "--path", "/").stdout).toContain("At the end of fetch");
+    expect(run(project, "doctor", "--files", "--path", "/").status).toBe(0);
   });
 
   test("init writes nothing if the last file can't be read", () => {

@@ -1,0 +1,14 @@
+/** Whether a text matches a pattern in which `*` stands for any characters. */
+export function matches(pattern: string, text: string): boolean {
+  const source = pattern.replaceAll(/[^\w*]/g, "\\$&").replaceAll("*", ".*");
+  return new RegExp(`^${source}$`).test(text);
+}
+
+/** Whether the text of a .gitignore or an .assetsignore surely excludes a file. The last match decides. */
+export function excludes(rules: string, file: string): boolean {
+  const last = rules.split(/\r?\n/).findLast((rule) => {
+    const pattern = rule.trimEnd().replace(/^!?(\/|\*\*\/)?/, "");
+    return matches(rule.startsWith("!") ? pattern.replaceAll(/\?|\[.*\]|\\/g, "*") : pattern, file);
+  });
+  return last !== undefined && !last.startsWith("!");
+}
