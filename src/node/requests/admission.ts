@@ -23,6 +23,7 @@ export function admit(
     give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
   // Any member refuses the slots of other shards, even in its sleep.
   if (splits.hasMoved(asked, splits.committedTo)) {
+    deps.alarm.arm();
     answer({ kind: "failure", reason: "moved", leader: null });
     return () => {};
   }

@@ -71,6 +71,10 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     return this.#world.scheduler.now >= this.#downUntil;
   }
 
+  get isInMemory(): boolean {
+    return this.node !== null;
+  }
+
   get hasAlarm(): boolean {
     return this.#alarm.at !== null;
   }

@@ -118,7 +118,7 @@ export class Pipeline {
   #isIdle(ledger: Ledger): boolean {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
     // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
-    const rests = ({ status, hasAlarm }: Machine) => status?.asleep || (status?.leader === null && !hasAlarm);
+    const rests = ({ status, isInMemory, hasAlarm }: Machine) => status?.asleep || (!isInMemory && !hasAlarm);
     return running.every(rests) && valuesIn(ledger, keys.due).length === 0;
   }
 
