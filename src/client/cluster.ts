@@ -160,8 +160,9 @@ export class Cluster {
   }
 
   /**
-   * Erases a cluster that the Worker served before its variable `TIMBERLINE_CLUSTER` was changed, and its archive. **That can't be undone.**
-   * Backups stay. The name that is in use gets the problem `cluster-in-use`. After a failure, call it again.
+   * Erases a cluster that the Worker served before its variable `TIMBERLINE_CLUSTER` was changed, and its
+   * archive. **That can't be undone.** Backups stay. The name that is in use gets the problem
+   * `cluster-in-use`. After a failure, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */
   purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
@@ -178,7 +179,10 @@ export class Cluster {
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /** Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and snapshot. */
+  /**
+   * Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and
+   * snapshot.
+   */
   readonly bytes: number | null;
   /** Logs that exist. */
   readonly logs: number | null;

@@ -146,7 +146,8 @@ export class Handler {
 
   /**
    * Calls the handler once for each letter's record, in the background. A success closes the letter.
-   * A failure leaves it open, with the new error. Throws `dead-letter-not-found` for a `seq` without a letter.
+   * A failure leaves it open, with the new error. Throws `dead-letter-not-found` for a `seq` without a
+   * letter.
    * @returns how many letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */

@@ -28,8 +28,8 @@ export class AlarmScheduler {
     const { host, raft, options, now } = this.#deps;
     for (const { alarmAt = null } of this.#tasks) if (alarmAt !== null) host.wakeAt(alarmAt);
     if (this.#defer()) {
-      // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has run.
-      // No request may ever follow, so a timer is not enough.
+      // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has
+      // run. No request may ever follow, so a timer is not enough.
       if (host.handlers.declarations.length > 0 && (isAlarm || raft.state.lastIndex > this.#sleptAt))
         host.wakeAt(host.now() + options.electionTimeoutMs);
       return;

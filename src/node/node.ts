@@ -135,7 +135,8 @@ export class Node {
 
   /**
    * Begins the first election of a new shard, if this is the first node in the best region. There is no
-   * leader to wait for. To consensus this is an early election timeout, and the usual ones follow if it fails.
+   * leader to wait for. To consensus this is an early election timeout, and the usual ones follow if it
+   * fails.
    */
   campaignIfFirst(): void {
     if (this.#member === null) return;

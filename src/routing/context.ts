@@ -35,8 +35,9 @@ const checkMs = 5_000;
 const jurisdictions = new WeakMap<Api, string>();
 
 /**
- * The first shard, for a call. An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It then knows other shards, and would go to their
- * objects at once. So it asks the first nodes, which notice a wrong jurisdiction. Throws the problem `misconfigured`.
+ * The first shard, for a call. An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It then knows
+ * other shards, and would go to their objects at once. So it asks the first nodes, which notice a wrong
+ * jurisdiction. Throws the problem `misconfigured`.
  */
 export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
   const shard = firstShard(env);
@@ -53,7 +54,10 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
 export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
   call.deadline - api.world.now();
 
-/** What all requests of one isolate share. It is kept by the names of shards, so a new `TIMBERLINE_CLUSTER` inherits none of it. */
+/**
+ * What all requests of one isolate share. It is kept by the names of shards, so a new `TIMBERLINE_CLUSTER`
+ * inherits none of it.
+ */
 export interface Api {
   readonly world: World;
   readonly router: Router;

@@ -82,7 +82,9 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
   };
 }
 
-/** Two leaders may append to each other's logs in turn. Each new link would make that chain of calls deeper. */
+/**
+ * Two leaders may append to each other's logs in turn. Each new link would make that chain of calls deeper.
+ */
 function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
   return async (address, request, { mayForward, slow, ...options }) => {

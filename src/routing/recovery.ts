@@ -21,7 +21,8 @@ import {
 /** Waits between two attempts. If nodes are empty, it bootstraps the shard instead, or checks its status. */
 export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isNamed: boolean): Promise<void> {
   const { shard, state } = calls;
-  // A later shard is created only if a node has told the number of shards. A wrong `TIMBERLINE_SHARDS` would give slots a second owner.
+  // A later shard is created only if a node has told the number of shards. A wrong `TIMBERLINE_SHARDS` would
+  // give slots a second owner.
   const mayCreate = firstSlotOf(shard.name) === 0 || state.membership.shards(shard) !== null;
   if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(calls, attempts);
   if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isNamed);

@@ -1,4 +1,6 @@
-/** Finds a wrong set-up before the first call to a node. Later it would look like an outage, and be retried. */
+/**
+ * Finds a wrong set-up before the first call to a node. Later it would look like an outage, and be retried.
+ */
 
 import { declarations } from "../protocol/handlers/declarations.ts";
 import { Problem } from "../protocol/http/problem.ts";

@@ -71,7 +71,9 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   readonly params: Readonly<Record<Param, string>>;
   /** 1, and one more each time that this record has failed. */
   readonly attempts: number;
-  /** Aborted when the call's time is over. Pass it to `fetch`: the next attempt does not wait for this one. */
+  /**
+   * Aborted when the call's time is over. Pass it to `fetch`: the next attempt does not wait for this one.
+   */
   readonly signal: AbortSignal;
   /** The Worker's bindings. */
   readonly env: Bindings;

@@ -49,7 +49,7 @@ export function describe(thrown: unknown): string {
     const stack = frames.slice(0, 5).join("\n").slice(0, stackLengthMax);
     const summary = summaryOf(thrown, causesMax).slice(0, summaryLengthMax).replace(/\s+/g, " ");
     const text = `${summary || "The handler threw an empty string."}\n${stack}`.trimEnd();
-    // A message may quote a stranger's record, and ends up in an operator's terminal.
+    // A message may quote any client's record, and ends up in an operator's terminal.
     return text.replace(/[^\P{Cc}\n]/gu, "\uFFFD").toWellFormed();
   } catch {
     return "The handler threw a value that can't be printed.";

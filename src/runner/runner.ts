@@ -52,7 +52,9 @@ type Thrown = { readonly anything: unknown; readonly wasOutage: boolean } | null
 
 export class Runner {
   readonly #host: RunnerHost;
-  /** The calls that have waited for I/O since the newest invocation came. Its subrequests pay for them all. */
+  /**
+   * The calls that have waited for I/O since the newest invocation came. Its subrequests pay for them all.
+   */
   #waits = 0;
   #running = 0;
   /** The calls whose time is over, and that still have not returned. */
@@ -174,7 +176,8 @@ export class Runner {
       if (invocation.emits) run.outputs.addAll(emitted);
       return null;
     } catch (anything) {
-      // The error alone can't tell: the handler may wrap it, or its time may end while the client still tries.
+      // The error alone can't tell: the handler may wrap it, or its time may end while the client still
+      // tries.
       return { anything, wasOutage: this.#host.outages() > outages || isProblem(anything, "log-incomplete") };
     } finally {
       isOver = true;

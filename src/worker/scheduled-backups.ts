@@ -8,7 +8,8 @@ import { backupsKept } from "../protocol/platform/variables.ts";
 import { serveOwn } from "./own-client.ts";
 
 /**
- * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest `TIMBERLINE_BACKUPS_KEEP` backups.
+ * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest
+ * `TIMBERLINE_BACKUPS_KEEP` backups.
  * @param at the time of the schedule, ms since the epoch
  */
 export async function backUpOnSchedule(env: Env, at: number): Promise<void> {

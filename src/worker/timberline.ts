@@ -29,15 +29,18 @@ export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
    * with Hono's `app.route`, which has the path already.
    */
   readonly basePath?: string;
-  /** Where the nodes of the cluster live: an odd number of location hints. Like the variable `TIMBERLINE_REGIONS`. */
+  /**
+   * Where the nodes of the cluster live: an odd number of location hints. Like the variable
+   * `TIMBERLINE_REGIONS`.
+   */
   readonly regions?: readonly Region[];
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
    * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
-   * This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and its requests do not come here.
-   * It gets the request as it came, but without cookies if a page of another origin sent it.
-   * It must not read the body. If it throws, nothing happens, and the answer is 500.
+   * This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and its requests do not come
+   * here. It gets the request as it came, but without cookies if a page of another origin sent it. It must
+   * not read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }

@@ -56,6 +56,13 @@ it("outlasts an outage at its start", async () => {
   expect(shown).toEqual([{ status: "live", state: 0 }]);
 });
 
+it("outlasts a token function that can't fetch at its start", async () => {
+  const token = vi.fn(async () => "a token").mockRejectedValueOnce(new TypeError("Failed to fetch"));
+  const { shown } = watch(counting(), { token });
+  await pass(6_000);
+  expect(shown).toEqual([{ status: "live", state: 0 }]);
+});
+
 it("notifies once when it has caught up, and once for many messages within a frame", async () => {
   const { server, shown } = watch(counting());
   server.tail = 1_001;

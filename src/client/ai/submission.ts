@@ -22,6 +22,12 @@ export async function submissionIn(request: Request): Promise<Submission> {
   const { messages = [posted?.message], [shownIdsField]: ids, ...body } = posted ?? {};
   if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
     throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
+  // Without the ids, one message would look like an edit of the first one, and drop the whole history.
+  if (posted?.messages === undefined && !Array.isArray(ids))
+    throw new Refusal(
+      400,
+      `A body with only \`message\` needs \`${shownIdsField}\`, which the transport adds.`,
+    );
   return { messages, shownIds: new Set(Array.isArray(ids) ? ids : []), body };
 }
 

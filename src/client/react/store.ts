@@ -61,14 +61,18 @@ export class LogStore<Value extends object> {
       status = next;
       schedule();
     };
+    let hasRead = false;
     const onChange = (): void => {
+      hasRead = true;
       hasChanged = true;
       schedule();
     };
     onStatus("connecting");
     try {
       const options = { signal, onStatus, allowMissing: true };
-      await throughOutages(() => this.#view.follow(log, options, onChange), signal);
+      // Before the first record, a `TypeError` is not from `reduce`: a token function has failed to fetch.
+      const mayPass = (thrown: unknown) => isOutage(thrown) || (!hasRead && thrown instanceof TypeError);
+      await throughOutages(() => this.#view.follow(log, options, onChange), mayPass, signal);
     } catch (thrown) {
       error = thrown instanceof Error ? thrown : new Error(String(thrown));
       onStatus("failed");
@@ -77,12 +81,16 @@ export class LogStore<Value extends object> {
 }
 
 /** A live reader gives up if its first request fails. But a page that opens during an outage must recover. */
-async function throughOutages(follow: () => Promise<void>, signal: AbortSignal): Promise<void> {
+async function throughOutages(
+  follow: () => Promise<void>,
+  mayPass: (error: unknown) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await follow();
     } catch (error) {
-      if (!isOutage(error)) throw error;
+      if (!mayPass(error)) throw error;
       await pause(backoffMs(attempt), signal);
     }
   }

@@ -82,17 +82,17 @@ export class Fold<State> implements View<{ readonly state: State }> {
     this.#state = this.#initial;
     let next = 0;
     const add = (record: LogRecord): void => {
+      onChange();
       this.#state = this.options.reduce(this.#state, record);
       next = record.seq + 1;
-      onChange();
     };
     let needsRecords = false;
     // "earliest" would skip trimmed records. "snapshot" throws instead, also in a log without a snapshot.
     for await (const item of log.tail({ ...options, from: "snapshot" })) {
       if (!item.isSnapshot) add(item);
       else if (this.options.fromSnapshot !== undefined) {
-        this.#state = this.options.fromSnapshot(item);
         onChange();
+        this.#state = this.options.fromSnapshot(item);
       } else {
         needsRecords = true;
         break;

@@ -74,7 +74,8 @@ function afterFailure(
   context: ResultContext,
 ): Cursor {
   const failed = failedAgain(cursor.retry, error, context);
-  // A missing `Retry-After` easily becomes 0, which would use up all retries at once. A batch fails only once.
+  // A missing `Retry-After` easily becomes 0, which would use up all retries at once. A batch fails only
+  // once.
   const ms =
     delayMs === null || cause === "batch" ? delayMs : Math.max(delayMs, context.handler.retryDelayMs);
   const backoff = ms === null ? failed.backoff : { until: context.now + ms, ms };

@@ -4,7 +4,10 @@ export interface Settings {
   readonly retention: Retention;
   /** Which records move to the archive. It can be changed. */
   readonly archive: ArchiveRule;
-  /** Whether its records can be read without a token. It can be changed, and needs the variable `TIMBERLINE_PUBLIC_LOGS`. */
+  /**
+   * Whether its records can be read without a token. It can be changed, and needs the variable
+   * `TIMBERLINE_PUBLIC_LOGS`.
+   */
   readonly public: boolean;
   /** The log is deleted when it was neither read nor written for this long, s; null: never. */
   readonly ttlS: number | null;

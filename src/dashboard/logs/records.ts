@@ -14,7 +14,9 @@ const beginBytes = 2_097_152;
 /** How long live records are collected before they appear, ms. */
 const flushMs = 200;
 
-/** What is shown: the end of the log as it grows, that end while it is paused, or a page at another position. */
+/**
+ * What is shown: the end of the log as it grows, that end while it is paused, or a page at another position.
+ */
 type Viewport = { readonly kind: "live" | "paused" } | PageViewport;
 
 interface PageViewport {
@@ -80,7 +82,9 @@ function withUpdates(log: LogDescription, { records, isClosed }: Shown): LogDesc
   };
 }
 
-/** How many of the last records are loaded when the person begins to follow a log: fewer if they are large. */
+/**
+ * How many of the last records are loaded when the person begins to follow a log: fewer if they are large.
+ */
 function firstCount({ bytes, earliest, tail }: LogDescription): number {
   const average = bytes / Math.max(1, tail - earliest);
   return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));

@@ -18,7 +18,9 @@ import { Scheduler, type SchedulerHints } from "./scheduler.ts";
 import { type HandlerDeps, HandlerStore } from "./store.ts";
 import type { Leadership } from "./turn-context.ts";
 
-/** The most calls for handlers in one invocation of the node. The free plan allows 1,000, and Raft needs some. */
+/**
+ * The most calls for handlers in one invocation of the node. The free plan allows 1,000, and Raft needs some.
+ */
 const callsMax = 200;
 
 /** Work that is due sooner than this keeps the shard awake, ms. */

@@ -75,7 +75,9 @@ export class Scheduler {
     return this.#turns.size > 0 || this.#discovery.hasNext || this.queue.hasNext;
   }
 
-  /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work. */
+  /**
+   * Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work.
+   */
   get dueAt(): number {
     if (this.#discovery.hasNext || this.queue.hasNext) return 0;
     const ofTurns = Array.from(this.#turns.keys(), ({ dueAt }) => dueAt);

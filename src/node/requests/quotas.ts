@@ -266,8 +266,9 @@ export function usageOf(
 }
 
 /**
- * The bytes that handlers have emitted for these logs, and that their targets refuse. A tenant could otherwise
- * delete a target, append, and delete the source, again and again. Those outputs would count for nobody.
+ * The bytes that handlers have emitted for these logs, and that their targets refuse. A tenant could
+ * otherwise delete a target, append, and delete the source, again and again. Those outputs would count for
+ * nobody.
  */
 function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: Index): number {
   const view = storage.view(upTo);

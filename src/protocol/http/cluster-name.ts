@@ -7,12 +7,17 @@ export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning
 
 const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER.trim() || "main";
 
-/** The name of this Worker's cluster: the variable `TIMBERLINE_CLUSTER`. Throws the problem `misconfigured`. */
+/**
+ * The name of this Worker's cluster: the variable `TIMBERLINE_CLUSTER`. Throws the problem `misconfigured`.
+ */
 export function clusterNameFrom(env: Vars): string {
   const name = nameIn(env);
   if (clusterNamePattern.test(name)) return name;
   throw new Problem("misconfigured", `TIMBERLINE_CLUSTER is "${name}"; it ${clusterNameRule}.`);
 }
 
-/** Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier one live on until it is purged. */
+/**
+ * Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier one live on until it
+ * is purged.
+ */
 export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;

@@ -141,7 +141,10 @@ export class Platform extends Control<Usage> {
   }
 }
 
-/** Controls the simulated distance of a local cluster whose variable `TIMBERLINE_DISTANT` is "on". A restart of the process forgets it all. */
+/**
+ * Controls the simulated distance of a local cluster whose variable `TIMBERLINE_DISTANT` is "on". A restart
+ * of the process forgets it all.
+ */
 export class Distance extends Control<{ readonly calls: Record<string, number> }> {
   protected readonly path = distancePath;
 

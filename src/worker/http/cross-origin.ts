@@ -42,9 +42,9 @@ export const nativeCors: CorsPolicy = {
 };
 
 /**
- * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `TIMBERLINE_CORS_ORIGINS`. All answers carry its headers,
- * problems too, and a preflight is answered at once. Tokens are in headers, never in cookies, so credentials are not
- * allowed. Throws the problem `misconfigured`.
+ * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `TIMBERLINE_CORS_ORIGINS`. All answers
+ * carry its headers, problems too, and a preflight is answered at once. Tokens are in headers, never in
+ * cookies, so credentials are not allowed. Throws the problem `misconfigured`.
  */
 export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHandler<AppEnv> {
   // A path without a route allows all methods, so that a page can read its 404.

@@ -6,9 +6,10 @@ import type { AppEnv } from "./request-context.ts";
 
 /**
  * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use the cluster, because
- * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of `TIMBERLINE_CORS_ORIGINS` are admitted,
- * and so are clients that are not browsers. The host name is checked too: a page can point its own host name at this machine (DNS
- * rebinding), and then has the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
+ * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of
+ * `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The host name is checked
+ * too: a page can point its own host name at this machine (DNS rebinding), and then has the same origin. A
+ * preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
 export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => {
   if (!isOpen(c.env)) return next();
@@ -52,9 +53,9 @@ export function withoutForeignCookie(request: Request): Request {
 
 /**
  * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
- * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Only `authorize` knows who may see an answer,
- * so a cache may keep an answer only for one caller, and must revalidate it each time. Other sites can't show or run the contents
- * of a log. Throws the problem `origin-refused`.
+ * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Only `authorize`
+ * knows who may see an answer, so a cache may keep an answer only for one caller, and must revalidate it each
+ * time. Other sites can't show or run the contents of a log. Throws the problem `origin-refused`.
  */
 export const guardSiteLogin: MiddlewareHandler<AppEnv> = (c, next) =>
   c.env.mount?.authorize === undefined ? next() : guarded(c, next);

@@ -4,8 +4,9 @@ import { loggedShare } from "../../protocol/platform/variables.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
- * Writes a line to the Worker's log for some requests; the variable `TIMBERLINE_LOG_REQUESTS` sets their share. Each node that serves such a
- * request writes a line too, with the same ids. Throws the problem `misconfigured`.
+ * Writes a line to the Worker's log for some requests; the variable `TIMBERLINE_LOG_REQUESTS` sets their
+ * share. Each node that serves such a request writes a line too, with the same ids. Throws the problem
+ * `misconfigured`.
  */
 export const logRequests: MiddlewareHandler<AppEnv> = (c, next) => {
   const share = loggedShare(c.env);

@@ -33,8 +33,8 @@ const secure: MiddlewareHandler = async (c, next) => {
 };
 
 /**
- * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The paths that are reserved for
- * subscriptions (§6, §7) come first, because they would be stream paths otherwise.
+ * The Durable Streams API (§5 of its protocol). A stream is a log, and its path is the log's name. The paths
+ * that are reserved for subscriptions (§6, §7) come first, because they would be stream paths otherwise.
  */
 export function streamRoutes(app: LazyApp, api: Api): void {
   const shared = crossOrigin(app, streamsCors);

@@ -105,6 +105,7 @@ test("a bad request is refused, and no request but a question makes a log", asyn
   const badLists = [[], [null], ...badParts.map((part) => [{ ...question("a"), parts: [part] }])];
   for (const body of [undefined, null, ...badLists.map((messages) => ({ messages }))])
     expect((await send("POST", "id=1", body)).status).toBe(400);
+  expect((await send("POST", "id=1", { message: question("a") })).status).toBe(400);
   expect((await send("POST", "id=1", good, { "Content-Type": "text/plain" })).status).toBe(415);
   expect((await send("POST", "id=1", { ...good, note: "x".repeat(2 ** 24) })).status).toBe(413);
   expect((await send("PUT", "id=1", good)).status).toBe(405);
