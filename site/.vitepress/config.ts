@@ -4,6 +4,9 @@ import { defineConfig } from "vitepress";
 import { pagePath, readmeLinks } from "./links.ts";
 import { sidebar } from "./navigation.ts";
 
+// VitePress takes a link with an unknown extension for one to a page.
+process.env.VITE_EXTRA_EXTENSIONS = "tsx";
+
 /** `site/types` makes these pages. A test builds the site without them. */
 const types = existsSync(new URL("../../types", import.meta.url))
   ? [{ text: "Types", link: "/types/", activeMatch: "^/types/" }]
@@ -48,6 +51,8 @@ export default defineConfig({
     for (const path of ["examples", "monitoring", "test/core/transcripts", "test/node/leader-death.test.ts"])
       cpSync(path, join(outDir, path), {
         recursive: true,
+        // An example's own index.html must not replace the page of its README.
+        force: false,
         filter: (path) => !/node_modules|\.md$/.test(path),
       });
   },
