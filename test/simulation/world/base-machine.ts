@@ -71,6 +71,11 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     return this.#world.scheduler.now >= this.#downUntil;
   }
 
+  /** The instance that is at work now. It may be a superseded one. */
+  get workingInstance(): number {
+    return (this.haunting.isActive ? this.haunting.instance : null) ?? this.instance;
+  }
+
   get isInMemory(): boolean {
     return this.node !== null;
   }
@@ -98,7 +103,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /** Returns a way to run later steps in the instance that is at work now, unless it is gone by then. */
   wayBack(): (input: Input) => void {
-    const instance = (this.haunting.isActive ? this.haunting.instance : null) ?? this.instance;
+    const instance = this.workingInstance;
     return (input) => this.stepOf(instance, input);
   }
 

@@ -91,7 +91,7 @@ export class SimulatedHandlerHost implements HandlerHost {
     const { world, nemesis } = this.#deps;
     const machine = this.#machine;
     const back = machine.wayBack();
-    if (this.#routing?.instance !== machine.instance) this.#routing = this.#connect();
+    if (this.#routing?.instance !== machine.workingInstance) this.#routing = this.#connect();
     const { api, nodes } = this.#routing;
     const send = async (): Promise<void> => {
       // The routing's calls are steps of the machine, so the present step must end first.
@@ -124,7 +124,7 @@ export class SimulatedHandlerHost implements HandlerHost {
       },
     };
     const api = createApi({ ...isolate, nodes: () => nodes, now: () => machine.now() });
-    return { instance: machine.instance, api, nodes };
+    return { instance: machine.workingInstance, api, nodes };
   }
 }
 
