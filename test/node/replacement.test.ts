@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { RUN_SPAN } from "../../src/node/storage/sparse-index.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { answersOf } from "./fake-host.ts";
 import type { Fleet } from "./fleet.ts";
@@ -118,10 +119,12 @@ describe("a node that finds a bad checksum", () => {
     expect(fleet.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
-  it("answers no read across a row that a wrong column hides", () => {
+  it.each([3, 4])("answers no read across row %i, if a wrong column takes it out of the index", (row) => {
     const fleet = filled();
+    // Row 4 is the anchor of a run. A gap only shows if the log goes on after that run.
+    for (let seq = 3; seq <= 3 + RUN_SPAN; seq += 1) fleet.ask("main/1", batch(low, seq));
     fleet.pass(1_000);
-    fleet.damage("main/2", "UPDATE entries SET log = log + 64 WHERE idx = 4");
+    fleet.damage("main/2", "UPDATE entries SET log = log + 64 WHERE idx = ?", row);
     expect(fleet.ask("main/2", records)).toMatchObject({ kind: "failure", reason: "unreadable" });
   });
 });

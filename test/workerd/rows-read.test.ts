@@ -1,12 +1,13 @@
 import { expect, it } from "vitest";
 import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
+import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { HandlerHost, Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
 import { Ballast } from "../../src/node/storage/database.ts";
+import { RUN_SPAN } from "../../src/node/storage/sparse-index.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
@@ -135,12 +136,12 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
         expect.soft(rows, `${what}, evicted: ${isEvicted}`).toBeLessThanOrEqual(max);
       };
       expectRows("status", 40, () => expect(cluster.node.measures?.storageObsoleteBytes).toBe(0));
-      expectRows("append", 170, () =>
+      expectRows("append", 170 + 2 * RUN_SPAN, () =>
         expect(cluster.ask(append)).toMatchObject({ outcome: { kind: "appended" } }),
       );
       for (const query of queries) {
         const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-        expectRows(query.kind, 170, () =>
+        expectRows(query.kind, 170 + 2 * RUN_SPAN, () =>
           expect(cluster.ask(request)).toMatchObject({ result: { kind: query.kind } }),
         );
       }
@@ -202,11 +203,29 @@ it("keys and changes are listed without reading the rows around them", () =>
     const page = { limit: 3, upTo: everything };
     const lists = [
       () => reads.presentKeys({ ...page, log: toIndex(2), prefix: "1 ", after: "1 5" }),
-      () => reads.changes({ ...page, after: toIndex(200), skipsBatches: false }),
-      () => reads.changes({ ...page, after: toIndex(2), skipsBatches: true }),
+      () => reads.changes({ ...page, after: toIndex(200), rescan: null }),
     ];
     for (const list of lists) expect(cluster.rowsOf(() => expect(list()).toHaveLength(3))).toBeLessThan(30);
+    const rescan = () => reads.changes({ ...page, after: toIndex(2), rescan: { metadataOf: toIndex(2) } });
+    expect(cluster.rowsOf(() => expect(rescan()).toHaveLength(3))).toBeLessThan(30 + RUN_SPAN);
   }));
+
+it.each([1, 10, 30, 100])("a page reads a few rows for each record, if %i logs take turns", (logs) =>
+  inObject(({ storage }) => {
+    const cluster = new Metered(storage);
+    const commands = range(0, 50 * logs).map((at) =>
+      appendTo(`log-${at % logs}`, {
+        producer: { id: "p", epoch: 0, seq: Math.floor(at / logs) },
+        creates: "untyped",
+      }),
+    );
+    cluster.ask({ kind: "commands", commands });
+    cluster.rest();
+    const page = { log: toIndex(2), from: toSeq(0), until: toSeq(50), recordsMax: 40, bytesMax: 9_000 };
+    const read = () => new SqliteStorage(storage).batchEntries({ ...page, upTo: everything });
+    expect(cluster.rowsOf(() => expect(read()).toHaveLength(40))).toBeLessThan(7 * 40 + RUN_SPAN);
+  }),
+);
 
 it("a new or waking leader with a handler reads about as many rows with 1,000 idle logs as with 100", () =>
   inObject(({ storage }) => {
@@ -244,7 +263,9 @@ it("a new or waking leader with a handler reads about as many rows with 1,000 id
       expect([calls, cluster.node.status()?.currentTerm]).toEqual([3, term + 1]);
       return { waking, elected };
     }
-    const few = rowsWith(range(0, 100));
+    // This gives the busy log its runs in the sparse index, so both counts include the same scans.
+    rowsWith([0]);
+    const few = rowsWith(range(1, 100));
     const many = rowsWith(range(100, 1_000));
     expect(many.waking).toBeLessThan(2 * few.waking);
     expect(many.elected).toBeLessThan(2 * few.elected);

@@ -82,6 +82,15 @@ describe("sqlite", () => {
       expect(storage.load()?.lastIndex).toBe(9);
     }));
 
+  it("does not add a key to the run of a key that differs only after a NUL", () =>
+    withNode((storage, _sql, disk) => {
+      const set = (key: string) =>
+        ({ kind: "metadata", name: "a", key, value: Uint8Array.of(1), expectedVersion: null }) as const;
+      run(storage, [set("k\u0000x"), set("k\u0000x")], { term: 2 });
+      run(new SqliteStorage(disk), [set("k")], { term: 2 });
+      expect(storage.view(everything).metadata(toIndex(2), "k")?.version).toBe(8);
+    }));
+
   it("finds rows by index, and sorts none", () =>
     withNode((_storage, _sql, disk) => {
       const plan: string[] = [];
@@ -97,13 +106,13 @@ describe("sqlite", () => {
       explaining.entries(toIndex(1), toIndex(5), 9_000);
       explaining.batchEntries(batchesOfA);
       explaining.presentKeys({ log: toIndex(2), prefix: "k", after: "k", limit: 9, upTo: everything });
-      for (const skipsBatches of [false, true])
-        explaining.changes({ after: toIndex(1), upTo: everything, limit: 9, skipsBatches });
+      for (const rescan of [null, { metadataOf: toIndex(2) }])
+        explaining.changes({ after: toIndex(1), upTo: everything, limit: 9, rescan });
       explaining.term(toIndex(3));
       expect(plan.length).toBeGreaterThan(8);
       for (const step of plan)
         expect(step).toMatch(
-          /^(SEARCH|CO-ROUTINE|LIST SUBQUERY|SCAN \(subquery|SCAN asked VIRTUAL|CORRELATED SCALAR SUBQUERY|SCALAR SUBQUERY)/,
+          /^(SEARCH|CO-ROUTINE|LIST SUBQUERY|SCAN \(subquery|SCAN (asked|page)|COMPOUND QUERY|LEFT-MOST SUBQUERY|UNION ALL|SETUP|RECURSIVE STEP|CORRELATED SCALAR SUBQUERY|SCALAR SUBQUERY)/,
         );
     }));
 });

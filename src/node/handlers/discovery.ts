@@ -121,9 +121,10 @@ export class Discovery {
   /** Returns the index up to which the rows are read. */
   #read(after: number, upTo: number, lane: "fresh" | "backlog"): number {
     const { rowsMax } = this.#deps.options.discovery;
-    const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax };
+    const rescan = upTo <= this.#rescanUntil ? { metadataOf: this.#store.log } : null;
+    const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax, rescan };
     // The host's storage has all committed rows, and reading it does not make new entries wait for the disk.
-    const rows = this.#deps.host.storage.changes({ ...range, skipsBatches: upTo <= this.#rescanUntil });
+    const rows = this.#deps.host.storage.changes(range);
     for (const { index, log, key } of rows) {
       const name = key === null ? this.#sourceOf(log) : this.#cursorOf(log, key);
       if (name !== null) this.#queue.add(name, index, lane, lane === "backlog" && this.#isInDoubt);

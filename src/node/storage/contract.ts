@@ -135,8 +135,11 @@ export interface ChangeRange {
   readonly after: Index;
   readonly upTo: Index;
   readonly limit: number;
-  /** Whether plain appends are left out. An index finds the other rows. */
-  readonly skipsBatches: boolean;
+  /**
+   * If set, the result has only the rows with a log's state, and the metadata of one log. Indexes find those.
+   * Each key appears with its first row in the range, and its later rows may be left out.
+   */
+  readonly rescan: { readonly metadataOf: LogId | null } | null;
 }
 
 export interface Change {

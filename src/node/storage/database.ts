@@ -26,6 +26,30 @@ export interface Database {
   transactionSync<T>(body: () => T): T;
 }
 
+/** The texts that `withFixedPlans` has rewritten. No text contains a value, so there are only a few dozen. */
+const rewritten = new Map<string, string>();
+
+/**
+ * Hides the values of parameters from SQLite's query planner, by writing `+?` for each `?`. A plan that has
+ * looked at a value is only good for that value. SQLite then prepares the statement again at each use, which
+ * takes several times as long as running it.
+ */
+export function withFixedPlans(sql: Sql): Sql {
+  return {
+    exec(query, ...bindings) {
+      let text = rewritten.get(query);
+      if (text === undefined) {
+        text = query.replaceAll("?", "+?");
+        rewritten.set(query, text);
+      }
+      return sql.exec(text, ...bindings);
+    },
+    get databaseSize() {
+      return sql.databaseSize;
+    },
+  };
+}
+
 /** The values of a query with one column. */
 export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
   Array.from(sql.exec(query, ...bindings).raw<[T]>(), ([value]) => value);

@@ -2,7 +2,7 @@ import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
-import type { CompactedRows, ControlRow, StateChange } from "./sqlite-garbage.ts";
+import type { CompactedRows, StateChange, VisitedRow } from "./sqlite-garbage.ts";
 
 /** What the steps of one `removeObsoleteRows` share. */
 interface Pass {
@@ -67,9 +67,11 @@ function removeOrphans(rows: CompactedRows, rowsMax: number): number {
 }
 
 /** Removes the rows that `row` made obsolete, up to `rowsMax` of them. */
-function removeObsoleteBy(pass: Pass, row: ControlRow, rowsMax: number): number {
+function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number {
   const { rows } = pass;
   switch (row.kind) {
+    case "append":
+      return 0;
     case "noop":
       rows.remove(row.index);
       return 1;
@@ -83,7 +85,7 @@ function removeObsoleteBy(pass: Pass, row: ControlRow, rowsMax: number): number 
     case "archive":
       return removeBeforeState(pass, row, rowsMax);
     case "metadata":
-      return removeOne(rows, rows.metadataBefore(row.log, row.key, row.index));
+      return rows.removeOldVersions(row.log, row.key, rowsMax);
   }
 }
 

@@ -109,7 +109,7 @@ const rowKinds = {
   archive: { entry: "command", effect: "goes on", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 
-/** A row with only a batch: the only kind that compaction can skip. `entries_that_are_no_batches` leaves it out. */
+/** A row with only a batch. It is the only kind that makes no other row obsolete. */
 export const PLAIN = "append" satisfies RowKind;
 
 /** A row that describes a segment of the archive. */

@@ -45,17 +45,21 @@ const node = `
  * - `until` is set for a segment of the archive: the record up to which it reaches.
  * - `frees` is 1 if a row calls for compaction, else null: records may be obsolete after it, or `obsolete` has reached its threshold.
  * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last row that frees.
- *   It is in the rows, so it outlasts a restart without a write of its own. Plain appends don't have it.
+ *   It is in the rows, so it outlasts a restart without a write of its own.
  * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps them apart,
  *   and lists skip them.
+ * - `previous` is the index of the log's batch before this batch. Pages follow it: see `sqlite-pages.ts`.
  * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
  * - `data` comes last, so that reading the other columns never touches its pages.
  * - `entries_by_living_name` leaves out deletions, whose rows stay too.
- * - `entries_by_log` keeps metadata entries apart. They can have thousands of versions, and each row read is billed.
+ * - `run` and `producer_run` decide whether a row is in the last four indexes: see `sparse-index.ts`. Scans
+ *   compare them, and SQLite reaches the first columns of a row fastest.
  */
 const entries = `
   CREATE TABLE entries (
     idx INTEGER PRIMARY KEY CHECK (idx > 0),
+    run INTEGER,
+    producer_run INTEGER,
     term INTEGER NOT NULL,
     kind TEXT NOT NULL,
     log INTEGER,
@@ -74,6 +78,7 @@ const entries = `
     frees INTEGER,
     obsolete INTEGER,
     removes INTEGER,
+    previous INTEGER,
     checksum INTEGER NOT NULL,
     header_checksum INTEGER NOT NULL,
     state BLOB,
@@ -81,17 +86,18 @@ const entries = `
   ) STRICT;
   CREATE INDEX entries_by_name ON entries (name) WHERE name IS NOT NULL;
   CREATE INDEX entries_by_state ON entries (log) WHERE name IS NOT NULL;
-  CREATE INDEX entries_by_producer ON entries (log, producer, producer_epoch, producer_seq)
-    WHERE producer IS NOT NULL;
   CREATE INDEX entries_by_source ON entries (source) WHERE source IS NOT NULL;
   CREATE INDEX entries_by_segment ON entries (log, until) WHERE until IS NOT NULL;
   CREATE INDEX entries_to_sweep ON entries (idx) WHERE swept = 1;
   CREATE INDEX entries_by_configuration ON entries (idx) WHERE kind = 'configuration';
-  CREATE INDEX entries_that_are_no_batches ON entries (idx) WHERE kind <> 'append';
+  CREATE INDEX entries_with_states ON entries (idx) WHERE name IS NOT NULL;
   CREATE INDEX entries_that_free ON entries (idx) WHERE frees = 1;
-  CREATE INDEX entries_by_key ON entries (log, removes IS NULL, key) WHERE key IS NOT NULL;
   CREATE INDEX entries_by_living_name ON entries (name) WHERE name IS NOT NULL AND kind <> 'delete';
-  CREATE INDEX entries_by_log ON entries (log, key IS NULL, start) WHERE log IS NOT NULL;
+  CREATE INDEX entries_by_log ON entries (log, start) WHERE run >= 0 AND key IS NULL;
+  CREATE INDEX entries_by_metadata ON entries (log) WHERE run >= 0 AND key IS NOT NULL;
+  CREATE INDEX entries_by_key ON entries (log, removes IS NULL, key) WHERE run >= 0 AND key IS NOT NULL;
+  CREATE INDEX entries_by_producer ON entries (log, producer, producer_run > 0, producer_epoch, producer_seq)
+    WHERE producer_run >= 0;
 `;
 
 /**
@@ -115,27 +121,6 @@ const migrations: readonly string[] = [schemaVersion + node + entries + emptied]
 
 /** The value of the column `swept` for a row whose records are gone. */
 export const EMPTIED = 0;
-
-/** A condition for the rows of a log that are not metadata. Only in this form does SQLite find them by their `start`. */
-export const isNotMetadata = "(key IS NULL) = 1";
-
-/** Conditions for rows that set a metadata entry, and for rows that remove one. SQLite finds rows by `key` only with one of them. */
-export const metadataRows = { setting: "(removes IS NULL) = 1", removing: "(removes IS NULL) = 0" } as const;
-
-/** An expression for the index of a metadata entry's last row up to `upTo`; 0 if it has none. */
-export function lastRowOfKey(log: string, key: string, upTo: string): string {
-  const last = (isOfSort: string): string =>
-    `coalesce((SELECT max(idx) FROM entries WHERE log = ${log} AND ${isOfSort} AND key = ${key} AND idx <= ${upTo}), 0)`;
-  return `max(${last(metadataRows.setting)}, ${last(metadataRows.removing)})`;
-}
-
-/** An expression for the index of a log's last row up to `upTo`. That row may be metadata. */
-export function lastRowOf(log: string, upTo: string): string {
-  const last = (isOfSort: string): string =>
-    `coalesce((SELECT idx FROM entries WHERE log = ${log} AND ${isOfSort} AND idx <= ${upTo}
-               ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
-  return `max(${last(isNotMetadata)}, ${last("(key IS NULL) = 0")})`;
-}
 
 /** Whether there is a schema, of any version. Writes nothing. */
 export const hasSchema = (sql: Sql): boolean =>

@@ -5,27 +5,60 @@ import { isIntact } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { damagedRow } from "./contract.ts";
 import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
-import { PLAIN, ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
-import { lastRowOfKey } from "./schema.ts";
+import { ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
+import { chooseProducerRun, chooseRun, lastBatchOf, lastRowOfKey, RUN_GAP_MAX } from "./sparse-index.ts";
 import {
   type Columns,
+  type Header,
   hasIntactHeader,
   headerColumns,
   headerLength,
   insertRow,
+  readHeaders,
   rowsOf,
 } from "./sqlite-header.ts";
 
 /** The columns that `toEntry` needs, in its order. */
 export const entryColumns = `${headerColumns}, data`;
 
-/** `logged` is what `toLogEntry` gives for the entry. */
-export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): void {
-  const { index: idx, term, kind, checksum, data } = entry;
-  const columns: Columns = logged === null ? { kind: kind as RowKind } : columnsOf(sql, logged, idx);
-  Object.assign(columns, { idx, term, checksum });
-  if (columns.kind !== PLAIN && columns.frees !== 1) Object.assign(columns, countObsolete(sql, columns));
-  insertRow(sql, columns, data);
+/** Inserts entries. A row depends on the rows just before it, so their headers stay in memory. */
+export class EntryWriter {
+  readonly #sql: Sql;
+  /** The last rows, oldest first. Null until the next insert reads them. */
+  #recent: Header[] | null = null;
+
+  constructor(sql: Sql) {
+    this.#sql = sql;
+  }
+
+  /** `logged` is what `toLogEntry` gives for the entry. */
+  insert(entry: Entry, logged: LogEntry | null): void {
+    const sql = this.#sql;
+    const { index: idx, term, kind, checksum, data } = entry;
+    this.#recent ??= readHeaders(sql, `ORDER BY idx DESC LIMIT ${RUN_GAP_MAX}`).reverse();
+    const recent = this.#recent;
+    const columns = logged === null ? { kind } : columnsOf(sql, logged, idx);
+    const row = Object.assign(columns, { idx, term, checksum }) as Header;
+    if (row.frees !== 1) Object.assign(row, countObsolete(sql, row, recent.at(-1)?.obsolete ?? 0));
+    while (recent[0] !== undefined && recent[0].idx < idx - RUN_GAP_MAX) recent.shift();
+    if (logged !== null)
+      Object.assign(row, { run: chooseRun(row, recent), producer_run: chooseProducerRun(sql, row, recent) });
+    if (row.count > 0) Object.assign(row, { previous: previousBatch(sql, row, recent) });
+    insertRow(sql, row, data);
+    recent.push(row);
+  }
+
+  /** Call this when rows were removed or rolled back. A new row could otherwise join a run that is gone. */
+  forget(): void {
+    this.#recent = null;
+  }
+}
+
+const lastBatch = `SELECT ${lastBatchOf("?1", "?2")}`;
+
+function previousBatch(sql: Sql, row: Header, recent: readonly Header[]): Index | null {
+  const previous = recent.findLast(({ log, count }) => log === row.log && count > 0);
+  return previous?.idx ?? firstValue<Index>(sql, lastBatch, row.log, row.idx);
 }
 
 /**
@@ -35,20 +68,21 @@ export function insertEntry(sql: Sql, entry: Entry, logged: LogEntry | null): vo
 const obsoleteBytesMax = 262_144;
 
 /** Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves the next compaction. */
-function countObsolete(sql: Sql, row: Columns): Columns {
-  const last = `SELECT obsolete FROM entries WHERE kind <> '${PLAIN}' ORDER BY idx DESC LIMIT 1`;
-  const obsolete = (firstValue<number>(sql, last) ?? 0) + replacedBytes(sql, row);
+function countObsolete(sql: Sql, row: Columns, total: number): Columns {
+  const obsolete = total + replacedBytes(sql, row);
   return obsolete < obsoleteBytesMax ? { obsolete } : { frees: 1 };
 }
+
+const bytesOfKey = `
+  SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries
+  WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
 /** About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and its indexes. */
 function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = null, state }: Columns): number {
   // States are small, so the size of the new one stands for that of the old one.
   if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
   if (key === null) return 0;
-  const query = `
-    SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
-  return firstValue<number>(sql, query, log, key, idx) ?? 0;
+  return firstValue<number>(sql, bytesOfKey, log, key, idx) ?? 0;
 }
 
 /** The columns that repeat values of the entry's data, so that logs can be found by them. */

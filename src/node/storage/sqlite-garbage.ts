@@ -6,12 +6,25 @@ import { createEntry } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
 import { isFreeing, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
-import { EMPTIED, isNotMetadata, lastRowOfKey } from "./schema.ts";
+import { EMPTIED } from "./schema.ts";
+import {
+  batchesFrom,
+  compareTuples,
+  isKeyAnchor,
+  isMetadataAnchor,
+  isProducerAnchor,
+  lastRowOfKey,
+  type Promotion,
+  promotionsAfter,
+  readHighestBatch,
+  runRows,
+} from "./sparse-index.ts";
 import { readEntries } from "./sqlite-entries.ts";
 import {
+  type Columns,
   type Header,
   headerColumns,
-  headerLength,
+  headerColumnsOf,
   readHeader,
   readHeaders,
   rowsOf,
@@ -28,10 +41,10 @@ export interface StateChange {
   readonly timestamp: number;
 }
 
-/** A compacted row that is not a plain append. */
-export type ControlRow =
+/** A compacted row, with what garbage collection needs to know about it. */
+export type VisitedRow =
   | StateChange
-  | { readonly kind: "noop" | "configuration"; readonly index: Index }
+  | { readonly kind: typeof PLAIN | "noop" | "configuration"; readonly index: Index }
   | { readonly kind: "metadata"; readonly index: Index; readonly log: LogId; readonly key: string };
 
 /** Batches of one incarnation that can't be read any more, or are read from segments. */
@@ -45,8 +58,11 @@ interface ObsoleteRange {
   readonly producersBefore: number;
 }
 
-/** Batches of the log ?2 that end at ?3 or before, up to the entry ?4. */
-const isObsolete = `log = ?2 AND start < ?3 AND start + count <= ?3 AND ${isNotMetadata} AND idx <= ?4`;
+/** Batches that end at or before the record ?3, up to the entry ?4. */
+const isObsolete = "anchor.start < ?3 AND it.start < ?3 AND it.start + it.count <= ?3 AND +it.idx <= ?4";
+
+/** How many plain appends one search passes over. */
+const SKIPPED_ROWS_MAX = 256;
 
 /** SQLite has no infinite integer. */
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
@@ -73,11 +89,16 @@ export class CompactedRows {
     this.#upTo = upTo;
   }
 
-  /** The first control row in (after, upTo]. */
-  next(after: Index, upTo: Index): ControlRow | null {
-    const first = `WHERE kind <> '${PLAIN}' AND idx > ? AND idx <= ? ORDER BY idx LIMIT 1`;
+  /**
+   * The next row in (after, upTo] that may make others obsolete. If millions of plain appends come first, it
+   * returns one of those, so that no single call blocks the node.
+   */
+  next(after: Index, upTo: Index): VisitedRow | null {
+    const first = `
+      WHERE idx > ?1 AND idx <= ?2 AND (kind <> '${PLAIN}' OR +idx > ?1 + ${SKIPPED_ROWS_MAX})
+      ORDER BY idx LIMIT 1`;
     const header = readHeader(this.#sql, first, after, upTo);
-    return header && ({ ...header, index: header.idx } as ControlRow);
+    return header && ({ ...header, index: header.idx } as VisitedRow);
   }
 
   configurationBefore(index: Index): Index | null {
@@ -87,10 +108,6 @@ export class CompactedRows {
   /** The newest row before `index` with a state of this incarnation. */
   stateBefore(log: LogId, index: Index): Index | null {
     return this.#newest("log = ? AND name IS NOT NULL AND idx < ?", log, index);
-  }
-
-  metadataBefore(log: LogId, key: string, index: Index): Index | null {
-    return this.#newest(`idx = ${lastRowOfKey("?1", "?2", "?3 - 1")}`, log, key, index);
   }
 
   #newest(where: string, ...bindings: readonly SqlValue[]): Index | null {
@@ -104,13 +121,21 @@ export class CompactedRows {
     return readHeader(this.#sql, newest, name, index)?.log ?? null;
   }
 
-  /** At most `max` incarnations that have rows, but no row with a state. The query uses an index, and reads one row for each incarnation. */
+  /** At most `max` incarnations that have batches, metadata or segments, but no row with a state. */
   orphans(max: number): readonly LogId[] {
+    const indexed = ["run >= 0 AND key IS NULL", "run >= 0 AND key IS NOT NULL", "until IS NOT NULL"];
+    const found = indexed.flatMap((isInIndex) => this.#orphansIn(isInIndex, max));
+    return [...new Set(found)].slice(0, max);
+  }
+
+  /** Steps through one index from log to log, so it reads one row for each incarnation. */
+  #orphansIn(isInIndex: string, max: number): readonly LogId[] {
     const query = `
       WITH RECURSIVE incarnations (log) AS (
-        SELECT min(log) FROM entries WHERE log IS NOT NULL
+        SELECT min(log) FROM entries WHERE ${isInIndex}
         UNION ALL
-        SELECT (SELECT min(log) FROM entries WHERE log > incarnations.log) FROM incarnations WHERE log IS NOT NULL)
+        SELECT (SELECT min(log) FROM entries WHERE ${isInIndex} AND log > incarnations.log)
+        FROM incarnations WHERE log IS NOT NULL)
       SELECT log FROM incarnations WHERE log IS NOT NULL
         AND NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = incarnations.log AND name IS NOT NULL)
       ${limitTo(1)}`;
@@ -118,7 +143,7 @@ export class CompactedRows {
   }
 
   remove(index: Index): void {
-    this.#deleteWhere("idx = ?", index);
+    this.#remove([index]);
   }
 
   /** Reduces a row with a state to its batch or its producer's tuple. Removes a row that has neither. */
@@ -126,8 +151,8 @@ export class CompactedRows {
     const header = readHeader(this.#sql, "WHERE idx = ?", index);
     if (header === null) return;
     const bare = { name: null, source: null, swept: null, state: null, frees: null };
-    // The row of a segment keeps its kind. Without a start, it is not among the batches.
-    if (header.kind === SEGMENT) updateRow(this.#sql, header, { ...bare, start: null });
+    // The row of a segment keeps its kind.
+    if (header.kind === SEGMENT) updateRow(this.#sql, header, bare);
     else if (header.count === 0 && header.producer === null) this.remove(index);
     else {
       const { checksum, data } = this.#withoutState(index) ?? { checksum: header.checksum };
@@ -158,14 +183,33 @@ export class CompactedRows {
   /** Removes the rows of an incarnation. The rows with its name go last, because the incarnation is found by them. */
   removeIncarnation(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
-    // In two steps, because an `ORDER BY` over all rows would make each call read all rows of the incarnation.
-    const removed = this.#delete("log = ?2 AND name IS NULL", rowsMax, log);
-    if (removed === rowsMax) return removed;
-    return removed + this.#delete("log = ?2 ORDER BY idx", rowsMax - removed, log);
+    const parts = [
+      batchesFrom("?2", "0", "it.name IS NULL"),
+      `FROM ${runRows("run")} WHERE ${isMetadataAnchor("?2")}`,
+      "FROM entries AS it WHERE log = ?2 AND until IS NOT NULL AND +name IS NULL",
+      "FROM entries AS it WHERE log = ?2 AND name IS NOT NULL ORDER BY idx",
+    ];
+    return this.#removeFirst(parts, rowsMax, log);
   }
 
   removeMetadata(log: LogId, rowsMax: number): number {
-    return this.#delete("log = ?2 AND key IS NOT NULL AND idx <= ?3", rowsMax, log, this.#upTo);
+    const all = `FROM ${runRows("run")} WHERE ${isMetadataAnchor("?2")} AND +it.idx <= ?3`;
+    return this.#removeFirst([all], rowsMax, log, this.#upTo);
+  }
+
+  /**
+   * Removes all versions of a metadata key but the last. If each version removed only the one before it, every
+   * row of a run would be promoted to its anchor in turn, and each promotion is billed.
+   */
+  removeOldVersions(log: LogId, key: string, rowsMax: number): number {
+    const last = readHeader(this.#sql, `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`, log, key, this.#upTo);
+    if (last === null) return 0;
+    const parts = (["sets", "removes"] as const).map(
+      (change) => `
+        FROM ${runRows("run")}
+        WHERE ${isKeyAnchor("?2", change)} AND anchor.key = ?3 AND anchor.idx < ?4 AND +it.idx < ?4`,
+    );
+    return this.#removeFirst(parts, rowsMax, log, key, last.idx);
   }
 
   /** Removes batches, oldest first. A producer's last batch loses only its records. */
@@ -180,9 +224,9 @@ export class CompactedRows {
 
   /** The oldest batches come first, because the times of a log never go back. */
   #deleteOld({ log, until, producersBefore }: ObsoleteRange, rowsMax: number): number {
-    const where = `timestamp < ?5 AND idx IN (
-         SELECT idx FROM entries WHERE ${isObsolete} AND name IS NULL ORDER BY start ${limitTo(1)})`;
-    return this.#delete(where, rowsMax, log, bounded(until), this.#upTo, bounded(producersBefore));
+    const obsolete = batchesFrom("?2", "0", `${isObsolete} AND it.name IS NULL`);
+    const old = `FROM (SELECT it.idx, it.timestamp ${obsolete} ${limitTo(1)}) AS it WHERE timestamp < ?5`;
+    return this.#removeFirst([old], rowsMax, log, bounded(until), this.#upTo, bounded(producersBefore));
   }
 
   /**
@@ -191,29 +235,14 @@ export class CompactedRows {
    */
   #reduceNext({ log, until }: ObsoleteRange, rowsMax: number): number {
     const query = `
-      SELECT ${headerColumns}, EXISTS (
-        SELECT 1 FROM entries AS later
-        WHERE later.log = it.log AND later.producer = it.producer AND +later.idx > it.idx AND later.idx <= ?4
-          AND (later.producer_epoch, later.producer_seq) > (it.producer_epoch, it.producer_seq))
-      FROM entries AS it WHERE ${isObsolete} AND start >= ?5 AND count > 0 ORDER BY start ${limitTo(1)}`;
-    const found = rowsOf(
-      this.#sql,
-      query,
-      rowsMax,
-      log,
-      bounded(until),
-      this.#upTo,
-      readEmptied(this.#sql, log),
-    );
-    const next = found.map(toHeader);
+      SELECT ${headerColumnsOf("it")}
+      ${batchesFrom("?2", "?5", `${isObsolete} AND it.start >= ?5 AND it.count > 0`)} ${limitTo(1)}`;
+    const from = readEmptied(this.#sql, log);
+    const next = rowsOf(this.#sql, query, rowsMax, log, bounded(until), this.#upTo, from).map(toHeader);
     // A row with a state is handled only after a newer state has replaced that state.
     const state = next.findIndex(({ name }) => name !== null);
     const rows = state === -1 ? next : next.slice(0, state);
-    for (const [at, row] of rows.entries()) {
-      const isReplaced = found[at]?.[headerLength] === 1;
-      if (row.producer === null || isReplaced) this.remove(row.idx);
-      else this.#keepProducer(row, row.producer);
-    }
+    this.#reduce(rows);
     const last = rows.at(-1);
     if (last !== undefined) {
       const write = `INSERT INTO emptied (log, until) VALUES (?, ?)
@@ -223,36 +252,93 @@ export class CompactedRows {
     return rows.length;
   }
 
-  /** Rewrites a producer's batch without its records. Only the newest of a producer's rows without records is needed. */
-  #keepProducer(header: Header, id: string): void {
+  #reduce(rows: readonly Header[]): void {
+    const kept = this.#lastOfProducers(rows);
+    const obsolete = rows.flatMap((row) => (kept.has(row) ? this.#olderTombstones(row) : [row.idx]));
+    const promotions = this.#delete(obsolete);
+    for (const [row, producer] of kept) {
+      // A row that is rewritten anyway is promoted in the same write.
+      this.#keepProducer(row, producer, promotions.get(row.idx)?.changes);
+      promotions.delete(row.idx);
+    }
+    this.#promote(promotions);
+  }
+
+  /** Those of `rows` that no later batch of their producer replaces, each with the producer's id. */
+  #lastOfProducers(rows: readonly Header[]): Map<Header, string> {
+    const last = new Map<Header, string>();
+    const highest = new Map<string, Header | null>();
+    for (const row of rows) {
+      const { log, producer, idx } = row;
+      if (producer === null) continue;
+      // The highest batch after one row is also the highest after the next rows, until they reach it.
+      if ((highest.get(producer)?.idx ?? 0) <= idx)
+        highest.set(producer, readHighestBatch(this.#sql, { log, producer, after: idx, upTo: this.#upTo }));
+      const later = highest.get(producer);
+      if (!later || compareTuples(later, row) <= 0) last.set(row, producer);
+    }
+    return last;
+  }
+
+  /** Only the newest of a producer's rows without records is needed. */
+  #olderTombstones({ log, producer, producer_epoch, producer_seq }: Header): Index[] {
+    const isOlder = (row: string): string => `(${row}.producer_epoch, ${row}.producer_seq) < (?3, ?4)`;
+    const older = (hasRun: boolean): string => `
+      SELECT it.idx FROM ${runRows("producer_run")}
+      WHERE ${isProducerAnchor("?1", "?2", hasRun)} AND ${isOlder("anchor")}
+        AND ${isOlder("it")} AND it.swept = ${EMPTIED}`;
+    const query = `${older(true)} UNION ALL ${older(false)}`;
+    return column<Index>(this.#sql, query, log, producer, producer_epoch, producer_seq);
+  }
+
+  /** Rewrites a producer's batch without its records. */
+  #keepProducer(header: Header, id: string, promotion: Columns | undefined): void {
     const { idx, term, log, start, count, bytes, timestamp } = header;
     const producer = { id, epoch: header.producer_epoch, seq: header.producer_seq };
-    const isOlder = `log = ? AND producer = ? AND (producer_epoch, producer_seq) < (?, ?) AND swept = ${EMPTIED}`;
-    this.#deleteWhere(isOlder, log, id, producer.epoch, producer.seq);
     const records = new Uint8Array(0);
     const left = encodeLogEntry({ kind: PLAIN, log, start, count, bytes, timestamp, producer, records });
     const { data, checksum } = createEntry(idx, term, "command", left);
-    updateRow(this.#sql, header, { checksum, swept: EMPTIED }, data);
+    updateRow(this.#sql, header, { ...promotion, checksum, swept: EMPTIED }, data);
     this.#producerGrowth += producerBytes(id);
   }
 
   removeSegments({ log, until, stateIndex }: ObsoleteRange, rowsMax: number): number {
-    const where = "log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until";
-    return this.#delete(where, rowsMax, log, bounded(until), this.#upTo, stateIndex);
+    const segments = `
+      FROM entries AS it WHERE log = ?2 AND until <= ?3 AND +idx <= ?4 AND idx <> ?5 ORDER BY until`;
+    return this.#removeFirst([segments], rowsMax, log, bounded(until), this.#upTo, stateIndex);
   }
 
-  #delete(where: string, rowsMax: number, ...bindings: readonly SqlValue[]): number {
-    const isAmongFirst = `idx IN (SELECT idx FROM entries AS it WHERE ${where} ${limitTo(1)})`;
-    return this.#deleteWhere(isAmongFirst, rowsMax, ...bindings);
+  /** Removes the first rows `it` that the `FROM` clauses in `parts` find. Their parameters start at ?2. */
+  #removeFirst(parts: readonly string[], rowsMax: number, ...bindings: readonly SqlValue[]): number {
+    let found: Index[] = [];
+    for (const part of parts) {
+      const query = `SELECT it.idx ${part} ${limitTo(1)}`;
+      found = found.concat(column<Index>(this.#sql, query, rowsMax - found.length, ...bindings));
+    }
+    this.#remove(found);
+    return found.length;
   }
 
-  /** Returns how many rows it has removed. If one was damaged, the caller's transaction brings all of them back. */
-  #deleteWhere(where: string, ...bindings: readonly SqlValue[]): number {
-    const query = `DELETE FROM entries WHERE ${where} RETURNING ${headerColumns}`;
-    const removed = rowsOf(this.#sql, query, ...bindings).map(toHeader);
+  #remove(indexes: readonly Index[]): void {
+    this.#promote(this.#delete(indexes));
+  }
+
+  #promote(promotions: ReadonlyMap<Index, Promotion>): void {
+    for (const { header, changes } of promotions.values()) updateRow(this.#sql, header, changes);
+  }
+
+  /**
+   * Deletes rows, and returns the promotions that the caller must write before the next lookup. If a row was
+   * damaged, this throws, and the caller's transaction brings all of them back.
+   */
+  #delete(indexes: readonly Index[]): Map<Index, Promotion> {
+    if (indexes.length === 0) return new Map();
+    const query = `
+      DELETE FROM entries WHERE idx IN (SELECT value FROM json_each(?)) RETURNING ${headerColumns}`;
+    const removed = rowsOf(this.#sql, query, JSON.stringify(indexes)).map(toHeader);
     for (const { swept, producer } of removed)
       if (swept === EMPTIED && producer !== null) this.#producerGrowth -= producerBytes(producer);
-    return removed.length;
+    return promotionsAfter(this.#sql, removed);
   }
 }
 
@@ -277,8 +363,7 @@ function obsoleteBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;
   const query = `
-    SELECT bytes - length(data) FROM entries WHERE log = ? AND ${isNotMetadata} AND start >= ? AND count > 0
-    ORDER BY start LIMIT 1`;
+    SELECT it.bytes - length(it.data) ${batchesFrom("?1", "?2", "it.start >= ?2 AND it.count > 0")} LIMIT 1`;
   const before = firstValue<number>(sql, query, log, readEmptied(sql, log));
   const end = incarnation.deleted ? view.tail(log).bytes : incarnation.state.trimmedBytes;
   return before === null ? 0 : Math.max(0, end - Math.max(0, before));

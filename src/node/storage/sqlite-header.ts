@@ -32,6 +32,9 @@ export interface Header {
   readonly frees: 1 | null;
   readonly obsolete: number | null;
   readonly removes: 1 | null;
+  readonly previous: Index | null;
+  readonly run: number | null;
+  readonly producer_run: number | null;
   readonly state: ArrayBuffer | Uint8Array | null;
 }
 
@@ -41,7 +44,10 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 /** The columns that `toHeader` needs, in its order. */
 export const headerColumns =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
-  "producer_seq, source, until, swept, frees, obsolete, removes, state, header_checksum";
+  "producer_seq, source, until, swept, frees, obsolete, removes, previous, run, producer_run, state, header_checksum";
+
+/** `headerColumns` of one table in a join. */
+export const headerColumnsOf = (table: string): string => headerColumns.replace(/\w+/g, `${table}.$&`);
 
 /** The columns of a `Header` but `state`, which is a blob. */
 const scalars = headerColumns.split(", ").slice(0, -2) as readonly Exclude<keyof Header, "state">[];

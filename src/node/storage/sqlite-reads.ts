@@ -1,24 +1,37 @@
 import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
-import { type LogId, toSeq } from "../../core/log/types.ts";
+import type { LogId } from "../../core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts";
-import type { Entry, Index } from "../../core/raft/types.ts";
-import {
-  type BatchRange,
-  type Change,
-  type ChangeRange,
-  type LogHead,
-  type LogUsage,
-  type MetadataRange,
-  type NameRange,
-  recordsFrom,
-  takeWithin,
+import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
+import type {
+  BatchRange,
+  Change,
+  ChangeRange,
+  LogHead,
+  LogUsage,
+  MetadataRange,
+  NameRange,
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
-import { isFreeing, kindIn, PLAIN } from "./row.ts";
-import { isNotMetadata, lastRowOf, lastRowOfKey, metadataRows } from "./schema.ts";
-import { readEntries } from "./sqlite-entries.ts";
-import { headerColumns, headerLength, readHeaders, rowsOf, toHeader } from "./sqlite-header.ts";
+import { isFreeing, kindIn } from "./row.ts";
+import {
+  isKeyAnchor,
+  isMetadataAnchor,
+  type KeyChange,
+  lastChangeOfKey,
+  lastRowOf,
+  lastRowOfKey,
+  RUN_SPAN,
+} from "./sparse-index.ts";
+import {
+  type Header,
+  headerColumnsOf,
+  headerLength,
+  readHeaders,
+  rowsOf,
+  toHeader,
+} from "./sqlite-header.ts";
+import { readPage } from "./sqlite-pages.ts";
 import { readMetadata, SqliteView, toIncarnation, toTail } from "./sqlite-view.ts";
 
 const isBeginning = kindIn(({ effect }) => effect === "begins");
@@ -32,10 +45,8 @@ const isInRange = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND 
 const isNewest = (upTo: string): string =>
   `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = made.name AND idx > made.idx AND idx <= ${upTo})`;
 
-type SizeRow = [start: number, count: number, bytes: number];
-
 /** The headers of two rows: `made` has the state of an incarnation, and `last` its end. */
-const headColumns = ["made", "last"].map((row) => headerColumns.replace(/\w+/g, `${row}.$&`)).join();
+const headColumns = ["made", "last"].map(headerColumnsOf).join();
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
@@ -66,59 +77,41 @@ export class SqliteReads {
   }
 
   presentKeys({ log, prefix, after, limit, upTo }: MetadataRange): readonly string[] {
+    const last = (change: KeyChange): string => lastChangeOfKey("?5", "asked.key", "?4", change);
     const query = `
-      SELECT key FROM entries AS it
-      WHERE log = ?5 AND ${metadataRows.setting}
-        AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
-        AND +idx = ${lastRowOfKey("?5", "it.key", "?4")}
-      ORDER BY key ${limitTo(3)}`;
+      SELECT key FROM (
+        SELECT DISTINCT key FROM entries AS anchor
+        WHERE ${isKeyAnchor("?5", "sets")} AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
+        ORDER BY key) AS asked
+      WHERE ${last("sets")} > ${last("removes")}
+      ${limitTo(3)}`;
     return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
   }
 
-  changes({ after, upTo, limit, skipsBatches }: ChangeRange): readonly Change[] {
-    const rows = skipsBatches
-      ? `INDEXED BY entries_that_are_no_batches WHERE kind <> '${PLAIN}' AND`
-      : "WHERE";
-    const next = `${rows} idx > ?1 AND idx <= ?2 AND +log IS NOT NULL ORDER BY idx ${limitTo(3)}`;
-    return readHeaders(this.sql, next, after, upTo, limit).map(({ idx, log, key }) => ({
-      index: idx,
-      log,
-      key,
-    }));
+  changes(range: ChangeRange): readonly Change[] {
+    const rows = range.rescan
+      ? this.#rescan(range, range.rescan.metadataOf)
+      : this.#next("+log IS NOT NULL", range);
+    return rows.map(({ idx, log, key }) => ({ index: idx, log, key }));
+  }
+
+  #rescan(range: ChangeRange, log: LogId | null): Header[] {
+    const states = this.#next("name IS NOT NULL", range);
+    if (log === null) return states;
+    // A run that began before the range has no anchor in it. It ends within the first indexes, so they are scanned.
+    const scannedTo = toIndex(Math.min(range.upTo, range.after + RUN_SPAN));
+    const scanned = this.#next("+log = ?4 AND key IS NOT NULL", { ...range, upTo: scannedTo }, log);
+    const anchors = this.#next(isMetadataAnchor("?4"), { ...range, after: scannedTo }, log);
+    return [...states, ...scanned, ...anchors].sort((a, b) => a.idx - b.idx).slice(0, range.limit);
+  }
+
+  #next(condition: string, { after, upTo, limit }: ChangeRange, ...bindings: readonly LogId[]): Header[] {
+    const next = `AS anchor WHERE ${condition} AND idx > ?1 AND idx <= ?2 ORDER BY idx ${limitTo(3)}`;
+    return readHeaders(this.sql, next, after, upTo, limit, ...bindings);
   }
 
   batchEntries(range: BatchRange): readonly Entry[] {
-    const page = takeWithin(this.#sizes(range), range, ([start, count, bytes]) => ({
-      records: recordsFrom(range.from, { start, count }),
-      bytes,
-    }));
-    const first = page[0];
-    const last = page.at(-1);
-    if (first === undefined || last === undefined) return [];
-    const batches = `
-      WHERE log = ? AND ${isNotMetadata} AND start BETWEEN ? AND ? AND idx <= ? AND count > 0 ORDER BY start`;
-    return readEntries(this.sql, batches, range.log, first[0], last[0], range.upTo);
-  }
-
-  /**
-   * Sizes are read first, for the reason given at `lastWithin`. The first query reads only a few sizes, because a few large
-   * batches can fill a page. Each further query reads more.
-   */
-  *#sizes({ log, from, until, upTo, recordsMax }: BatchRange): Iterable<SizeRow> {
-    const query = `
-      SELECT start, count, length(data) FROM entries
-      WHERE log = ?1 AND ${isNotMetadata} AND idx <= ?2 AND count > 0 AND start < ?4 AND start + count > ?3
-        AND start >= coalesce((
-          SELECT start FROM entries WHERE log = ?1 AND ${isNotMetadata} AND start <= ?3 ORDER BY start DESC LIMIT 1), 0)
-      ORDER BY start ${limitTo(5)}`;
-    let next = from;
-    for (let limit = Math.max(1, Math.min(8, recordsMax)); ; limit *= 8) {
-      const sizes = [...this.sql.exec(query, log, upTo, next, until, limit).raw<SizeRow>()];
-      yield* sizes;
-      const last = sizes.at(-1);
-      if (last === undefined || sizes.length < limit) return;
-      next = toSeq(last[0] + last[1]);
-    }
+    return readPage(this.sql, range);
   }
 
   hasSegments(): boolean {
@@ -203,8 +196,8 @@ export class SqliteReads {
   claimed(after: Index, upTo: Index): readonly string[] {
     const isAlias = "key IS NOT NULL AND log IN (SELECT log FROM entries WHERE name = ?3)";
     const query = `
-      SELECT coalesce(key, name) FROM entries INDEXED BY entries_that_are_no_batches
-      WHERE kind <> 'append' AND idx > ?1 AND idx <= ?2 AND (${isBeginning} OR (${isAlias}))`;
+      SELECT coalesce(key, name) FROM entries NOT INDEXED
+      WHERE idx > ?1 AND idx <= ?2 AND (${isBeginning} OR (${isAlias}))`;
     return column<string>(this.sql, query, after, upTo, ALIASES_LOG);
   }
 
@@ -237,7 +230,8 @@ export class SqliteReads {
 /** An expression for the first key of a log up to `?4`. Removed metadata entries count too; null if there is none. */
 function firstKey(isAfter: string, log = "made.log"): string {
   // A blob sorts after all texts.
-  const first = (isOfSort: string): string =>
-    `coalesce((SELECT min(key) FROM entries WHERE log = ${log} AND ${isOfSort} AND ${isAfter} AND idx <= ?4), x'')`;
-  return `nullif(min(${first(metadataRows.setting)}, ${first(metadataRows.removing)}), x'')`;
+  const first = (change: KeyChange): string => `
+    coalesce((
+      SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor(log, change)} AND ${isAfter} AND +idx <= ?4), x'')`;
+  return `nullif(min(${first("sets")}, ${first("removes")}), x'')`;
 }

@@ -13,7 +13,16 @@ import type { Index } from "../../core/raft/types.ts";
 import { damagedRow, type MetadataRange, StorageError } from "./contract.ts";
 import { limitTo, type Sql, type SqlValue } from "./database.ts";
 import { toMetadataValue, toSegmentOf, traitsOf } from "./row.ts";
-import { EMPTIED, isNotMetadata, lastRowOf, lastRowOfKey, metadataRows } from "./schema.ts";
+import { EMPTIED } from "./schema.ts";
+import {
+  batchesFrom,
+  isKeyAnchor,
+  lastBatchOf,
+  lastRowOf,
+  lastRowOfKey,
+  type ProducerRange,
+  readHighestBatch,
+} from "./sparse-index.ts";
 import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
 import {
   type Header,
@@ -27,6 +36,11 @@ import {
 const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
 
 const lastOfKey = `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
+
+const lastStartingBy = `WHERE idx = ${lastBatchOf("?1", "?3", "start <= ?2")}`;
+
+const oldestBatch = `
+  WHERE idx = (SELECT it.idx ${batchesFrom("?1", "0", "it.count > 0 AND +it.idx <= ?2")} LIMIT 1)`;
 
 /** A view of the logs that reads only the rows up to `upTo`. */
 export class SqliteView implements LogView {
@@ -72,9 +86,7 @@ export class SqliteView implements LogView {
   }
 
   batchAt(log: LogId, seq: number): BatchPosition | null {
-    const before = `
-      WHERE log = ? AND ${isNotMetadata} AND start <= ? AND count > 0 AND idx <= ? ORDER BY start DESC LIMIT 1`;
-    const batch = readHeader(this.#sql, before, log, seq, this.#upTo);
+    const batch = readHeader(this.#sql, lastStartingBy, log, seq, this.#upTo);
     if (batch === null || seq >= batch.start + batch.count) return this.#segmentAt(log, seq);
     const { start, count, timestamp, bytes } = batch;
     return { start, count, timestamp, bytes };
@@ -94,37 +106,27 @@ export class SqliteView implements LogView {
   }
 
   lastBatch(log: LogId, producer: string, after = 0): ProducerBatch | null {
-    return this.#lastBatch("+idx > ?", log, producer, after);
+    const header = readHighestBatch(this.#sql, this.#rangeOf(log, producer, after));
+    return header && toProducerBatch(header);
   }
 
   batchStoredBy(log: LogId, producer: string, time: number, after = 0): ProducerBatch | null {
-    return this.#lastBatch("+idx > ? AND timestamp <= ?", log, producer, after, time);
-  }
-
-  #lastBatch(
-    where: string,
-    log: LogId,
-    producer: string,
-    ...bindings: readonly number[]
-  ): ProducerBatch | null {
-    const newest = `
-      WHERE log = ? AND producer = ? AND ${where} AND idx <= ?
-      ORDER BY producer_epoch DESC, producer_seq DESC LIMIT 1`;
-    const header = readHeader(this.#sql, newest, log, producer, ...bindings, this.#upTo);
+    const header = readHighestBatch(this.#sql, this.#rangeOf(log, producer, after), "timestamp <= ?5", time);
     return header && toProducerBatch(header);
   }
 
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null {
-    const newest = `
-      WHERE log = ? AND producer = ? AND producer_epoch = ? AND producer_seq = ? AND idx <= ?
-      ORDER BY idx DESC LIMIT 1`;
-    const header = readHeader(this.#sql, newest, log, producer, epoch, seq, this.#upTo);
-    return header && toProducerBatch(header);
+    const isNotHigher = "(producer_epoch, producer_seq) <= (?5, ?6)";
+    const header = readHighestBatch(this.#sql, this.#rangeOf(log, producer, 0), isNotHigher, epoch, seq);
+    return header?.producer_epoch === epoch && header.producer_seq === seq ? toProducerBatch(header) : null;
+  }
+
+  #rangeOf(log: LogId, producer: string, after: number): ProducerRange {
+    return { log, producer, after, upTo: this.#upTo };
   }
 
   oldestTombstone(log: LogId): ProducerBatch | null {
-    const oldest = `WHERE log = ? AND ${isNotMetadata} AND start >= 0 AND count > 0 AND idx <= ? ORDER BY start LIMIT 1`;
-    const header = readHeader(this.#sql, oldest, log, this.#upTo);
+    const header = readHeader(this.#sql, oldestBatch, log, this.#upTo);
     return header?.swept === EMPTIED ? toProducerBatch(header) : null;
   }
 
@@ -191,8 +193,8 @@ export function readMetadata(sql: Sql, range: MetadataRange): readonly MetadataE
 }
 
 const firstKey = (isAfter: string): string =>
-  `(SELECT min(key) FROM entries WHERE log = ?1 AND ${metadataRows.setting} AND ${isAfter}
-      AND key < ?2 || CAST(x'FF' AS TEXT) AND idx <= ?5)`;
+  `(SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor("?1", "sets")} AND ${isAfter}
+      AND key < ?2 || CAST(x'FF' AS TEXT) AND +idx <= ?5)`;
 
 /** Steps from key to key, past their older versions. It meets a removed metadata entry only until compaction drops its last value. */
 function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: MetadataRange): SqlValue[][] {

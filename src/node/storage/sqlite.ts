@@ -6,11 +6,11 @@ import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { type Boot, type Storage, StorageError, type Write } from "./contract.ts";
-import { type Database, firstValue } from "./database.ts";
+import { type Database, firstValue, withFixedPlans } from "./database.ts";
 import { removeObsoleteRows } from "./garbage.ts";
 import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
 import { hasSchema, migrate } from "./schema.ts";
-import { insertEntry, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
+import { EntryWriter, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
 import { CompactedRows, readObsoleteBytes } from "./sqlite-garbage.ts";
 import { readHeader } from "./sqlite-header.ts";
 import {
@@ -27,14 +27,16 @@ import { SqliteReads } from "./sqlite-reads.ts";
 /** A node's storage in its Durable Object. Holds nothing in memory but the end of the log. */
 export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
+  readonly #writer: EntryWriter;
   /** Null before the first write, and after a failed write. */
   #lastIndex: number | null = null;
   /** A write inside a transaction is part of that transaction. A savepoint for the write would only cost time. */
   #inTransaction = false;
 
   constructor(storage: Database) {
-    super(storage.sql);
+    super(withFixedPlans(storage.sql));
     this.#storage = storage;
+    this.#writer = new EntryWriter(this.sql);
   }
 
   load(): Boot | null {
@@ -74,6 +76,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
       return this.#storage.transactionSync(body);
     } catch (error) {
       this.#lastIndex = null;
+      this.#writer.forget();
       throw error;
     } finally {
       this.#inTransaction = false;
@@ -106,15 +109,16 @@ export class SqliteStorage extends SqliteReads implements Storage {
     const steps = this.sql.exec<{ version: Index; key: string }>(query, from).toArray();
     if (steps.length > 0) this.#addToStepSum(-sumOf(steps));
     this.sql.exec("DELETE FROM entries WHERE idx >= ?", from);
+    this.#writer.forget();
   }
 
   #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
     if (logged?.kind !== "metadata" || !logged.key.startsWith(STEP_PREFIX))
-      insertEntry(this.sql, entry, logged);
+      this.#writer.insert(entry, logged);
     else
       this.#asOne(() => {
-        insertEntry(this.sql, entry, logged);
+        this.#writer.insert(entry, logged);
         this.#addToStepSum(sumOf([{ version: entry.index, key: logged.key }]));
       });
   }
@@ -145,6 +149,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
       } = readNode(this.sql);
       const rows = new CompactedRows(this.sql, index);
       const visited = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      if (before < index) this.#writer.forget();
       if (visited > before) updateNode(this.sql, { collected_index: visited });
       return visited === index;
     });

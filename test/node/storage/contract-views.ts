@@ -149,9 +149,14 @@ export function viewsContract(withStorage: WithStorage): void {
       begun(storage).write(persist({ append: [noop(1)] }));
       run(storage, [createCommand("a"), appendTo("a"), set("k", 1), set("k", null)]);
       run(storage, [appendTo("b", { creates: "untyped" }), { kind: "delete", name: "a" }]);
-      const listed = (after: number, upTo: number, limit: number, skipsBatches = false) =>
+      const listed = (after: number, upTo: number, limit: number, isRescan = false) =>
         storage
-          .changes({ after: toIndex(after), upTo: toIndex(upTo), limit, skipsBatches })
+          .changes({
+            after: toIndex(after),
+            upTo: toIndex(upTo),
+            limit,
+            rescan: isRescan ? { metadataOf: toIndex(2) } : null,
+          })
           .map(({ index, log, key }) => `${index}: ${log} ${key}`);
       expect(listed(0, 9, 9)).toEqual([
         "2: 2 null",

@@ -63,9 +63,8 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: "a producer's first batch is remembered, not its last one",
     file: "src/node/storage/sqlite-garbage.ts",
-    original:
-      "+later.idx > it.idx AND later.idx <= ?4\n          AND (later.producer_epoch, later.producer_seq) >",
-    fault: "later.idx <= ?4 AND (later.producer_epoch, later.producer_seq) <",
+    original: "if (!later || compareTuples(later, row) <= 0)",
+    fault: "if (row.producer_seq === 0)",
   },
   {
     name: "a trimmed segment stays",

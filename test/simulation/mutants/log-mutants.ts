@@ -11,14 +11,26 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a batch goes with a trim that ends inside it",
     file: "src/node/storage/sqlite-garbage.ts",
-    original: "start < ?3 AND start + count <= ?3 AND",
-    fault: "start < ?3 AND",
+    original: "it.start + it.count <= ?3 AND",
+    fault: "",
   },
   {
     name: "a metadata entry goes with the value that replaces it",
     file: "src/node/storage/sqlite-garbage.ts",
-    original: '"?3 - 1"',
-    fault: '"?3"',
+    original: "log, key, last.idx);",
+    fault: "log, key, last.idx + 1);",
+  },
+  {
+    name: "a run loses its anchor in garbage collection",
+    file: "src/node/storage/sparse-index.ts",
+    original: "if (run <= 0) continue;",
+    fault: "continue;",
+  },
+  {
+    name: "a new row joins a run that was truncated",
+    file: "src/node/storage/sqlite.ts",
+    original: "from);\n    this.#writer.forget();",
+    fault: "from);",
   },
   {
     name: "a trim goes back",
@@ -273,8 +285,8 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a trimmed batch keeps its records for its producer",
     file: "src/node/storage/sqlite-garbage.ts",
-    original: "else this.#keepProducer(row, row.producer);",
-    fault: "",
+    original: "this.#keepProducer(row, producer, promotions.get(row.idx)?.changes);",
+    fault: "continue;",
   },
   {
     name: "a late command changes a log that began after it",

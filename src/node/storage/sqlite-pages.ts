@@ -1,0 +1,71 @@
+/**
+ * Reads a page of one log's batches. Suppose that 30 logs take turns. A scan of the sparse index's runs would
+ * then pass over 29 rows for each row that it needs. So each batch names the one before it, and a page follows
+ * those links back from its last batch.
+ */
+
+import type { Entry, Index } from "../../core/raft/types.ts";
+import { type BatchRange, recordsFrom, takeWithin } from "./contract.ts";
+import { firstValue, type Sql } from "./database.ts";
+import { isBatchAnchor, lastBatchOf } from "./sparse-index.ts";
+import { toEntry } from "./sqlite-entries.ts";
+import { headerColumnsOf, rowsOf } from "./sqlite-header.ts";
+
+/** As `Storage.batchEntries`. It reads the sizes first, for the reason given at `lastWithin`. */
+export function readPage(sql: Sql, range: BatchRange): readonly Entry[] {
+  const page = takeWithin(readSizes(sql, range), range, ([, start, count, bytes]) => ({
+    records: recordsFrom(range.from, { start, count }),
+    bytes,
+  }));
+  if (page.length === 0) return [];
+  return rowsOf(sql, entriesByIndex, JSON.stringify(page.map(([index]) => index))).map(toEntry);
+}
+
+type Size = [index: Index, start: number, count: number, bytes: number];
+
+/** One query finds a whole page, unless some of its records are no longer in rows. */
+function* readSizes(sql: Sql, range: BatchRange): Iterable<Size> {
+  const { log, from, until, upTo, recordsMax, bytesMax } = range;
+  let next: number = from;
+  for (const end of [Math.min(until, from + recordsMax), until]) {
+    while (next < end) {
+      const json = firstValue<string>(sql, sizesOfBatches, log, upTo, next, end, bytesMax);
+      const sizes: Size[] = JSON.parse(json ?? "[]");
+      const newest = sizes.sort(([a], [b]) => a - b).at(-1);
+      if (newest === undefined) break;
+      const [, start, count] = newest;
+      next = start + count;
+      yield* sizes;
+    }
+  }
+}
+
+const laterAnchors = `
+  FROM entries AS anchor WHERE ${isBatchAnchor("?1")} AND start > ?3 AND start < ?4 AND +idx <= ?2`;
+
+/** A few large batches can fill a page. So the walk starts at the first anchor beyond ?5 bytes, if there is one. */
+const anchorBeyondBytes = `
+  SELECT idx ${laterAnchors} AND bytes > ?5 + (SELECT bytes ${laterAnchors} ORDER BY start LIMIT 1)
+  ORDER BY start LIMIT 1`;
+
+/** A link counts only if its row ends where this one starts. Garbage collection may have removed that row. */
+const linkedBatch = `
+  SELECT idx FROM entries WHERE idx = page.previous AND log = ?1 AND start + count = page.start`;
+
+/**
+ * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON text
+ * leaves SQLite faster than many rows do.
+ */
+const sizesOfBatches = `
+  WITH RECURSIVE page (idx, start, count, size, previous) AS (
+    SELECT idx, start, count, length(data), previous FROM entries
+    WHERE idx = coalesce((${anchorBeyondBytes}), ${lastBatchOf("?1", "?2", "start < ?4")})
+    UNION ALL
+    SELECT it.idx, it.start, it.count, length(it.data), it.previous FROM page CROSS JOIN entries AS it
+    WHERE page.start > ?3 AND +it.idx < page.idx
+      AND it.idx = coalesce((${linkedBatch}), ${lastBatchOf("?1", "?2", "start < page.start")}))
+  SELECT json_group_array(json_array(idx, start, count, size)) FROM page WHERE count > 0 AND start + count > ?3`;
+
+const entriesByIndex = `
+  SELECT ${headerColumnsOf("it")}, it.data
+  FROM json_each(?) AS asked CROSS JOIN entries AS it ON it.idx = asked.value`;

@@ -1,0 +1,209 @@
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { type Index, toIndex } from "../../../src/core/raft/types.ts";
+import { RUN_GAP_MAX, RUN_SPAN } from "../../../src/node/storage/sparse-index.ts";
+import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
+import { appendTo, begun, everything, lastIndex, persist, run } from "./fixture.ts";
+import { NodeDatabase } from "./node-database.ts";
+import { compareWithScan, scan } from "./plain-scan.ts";
+import { play } from "./random.ts";
+
+const names = ["a", "b", "c"];
+
+/** One write to a log. `id` is a producer or a metadata key. */
+interface Write {
+  readonly kind: "append" | "produce" | "produce with state" | "new epoch" | "set" | "remove";
+  readonly name: string;
+  readonly id: string;
+}
+
+/** The storage of a node, with the events that a sparse index must survive. */
+class Replica {
+  database = new NodeDatabase();
+  storage = begun(new SqliteStorage(this.database));
+  #now = 1_000;
+
+  get snapshotIndex(): Index {
+    return this.storage.load()?.snapshot.index ?? toIndex(0);
+  }
+
+  run(...commands: readonly Command[]): void {
+    this.#now += 1;
+    run(this.storage, commands, { now: this.#now });
+  }
+
+  /** The writes take turns. */
+  write(writes: readonly Write[], rounds: number): void {
+    this.run(...writes.map(({ name }) => createCommand(name)));
+    for (let round = 0; round < rounds; round += 1)
+      for (const write of writes) this.run(this.#commandOf(write));
+  }
+
+  #commandOf({ kind, name, id }: Write): Command {
+    if (kind === "append") return appendTo(name, { count: 2 });
+    if (kind === "set" || kind === "remove") {
+      const value = kind === "set" ? Uint8Array.of(1) : null;
+      return { kind: "metadata", name, key: id, value, expectedVersion: null };
+    }
+    const { epoch, seq } = this.#nextTuple(name, id);
+    const producer = kind === "new epoch" ? { id, epoch: epoch + 1, seq: 0 } : { id, epoch, seq };
+    const writerSeq = kind === "produce with state" ? String(this.#now).padStart(16, "0") : null;
+    return appendTo(name, { producer, writerSeq });
+  }
+
+  /** A producer starts again at 0 once the log has forgotten it. */
+  #nextTuple(name: string, id: string): { epoch: number; seq: number } {
+    const log = this.storage.view(everything).incarnation(name);
+    const query = `
+      SELECT producer_epoch AS epoch, producer_seq + 1 AS seq FROM entries NOT INDEXED
+      WHERE log = ? AND producer = ? AND (start >= ? OR timestamp > ?) ORDER BY idx DESC LIMIT 1`;
+    const bindings = [log?.id ?? 0, id, log?.state.earliest ?? 0, this.#now - PRODUCER_MEMORY_MS];
+    const [next] = this.database.sql.exec<{ epoch: number; seq: number }>(query, ...bindings).toArray();
+    return next ?? { epoch: 0, seq: 0 };
+  }
+
+  trim(name: string, kept: number): void {
+    const [head] = this.storage.heads([name], everything);
+    this.run({ kind: "trim", name, before: toSeq(Math.max(0, (head?.tail.seq ?? 0) - kept)) });
+  }
+
+  forgetProducers(name: string): void {
+    this.trim(name, 0);
+    this.#now += 2 * PRODUCER_MEMORY_MS;
+  }
+
+  collect(trailing: number, rowsMax: number): void {
+    play(this.storage, { kind: "compact", trailing });
+    this.storage.collectGarbage(rowsMax);
+  }
+
+  rollBack(writes: readonly Write[]): void {
+    const fail = (): never => {
+      this.write(writes, 3);
+      throw new Error("rolled back");
+    };
+    expect(() => this.storage.transaction(fail)).toThrow("rolled back");
+  }
+
+  restart(): void {
+    this.storage = new SqliteStorage(this.database);
+  }
+
+  /** Becomes a new node that gets the rows in a snapshot. In a split, it gets only some of the logs. */
+  moveTo(moved: readonly string[]): void {
+    const headers = scan(this.database.sql);
+    const logs = headers.filter(({ name }) => name !== null && moved.includes(name)).map(({ log }) => log);
+    const indexes = new Set(headers.filter(({ log }) => logs.includes(log)).map(({ idx }) => idx));
+    const index = lastIndex(this.storage);
+    const rows = this.storage.rows(toIndex(1), index, 1e9, 1e9).filter((row) => indexes.has(row.index));
+    this.database = new NodeDatabase();
+    this.storage = begun(new SqliteStorage(this.database));
+    this.storage.write(persist({ snapshot: { metadata: { index, term: 1, readableIndex: index }, rows } }));
+  }
+
+  truncate(entries: number): void {
+    play(this.storage, { kind: "truncate", entries });
+  }
+
+  compare(): void {
+    const last = lastIndex(this.storage);
+    for (const upTo of [last, toIndex(Math.ceil((this.snapshotIndex + last) / 2))])
+      compareWithScan(this.storage, this.database.sql, upTo);
+  }
+}
+
+/** A call of a method with arbitrary arguments. A failure prints its name and its arguments. */
+function call<A extends unknown[]>(
+  weight: number,
+  method: (this: Replica, ...args: A) => void,
+  ...args: NoInfer<{ [At in keyof A]: fc.Arbitrary<A[At]> }>
+) {
+  const arbitrary = fc.tuple<A>(...args).map((values) => ({
+    applyTo: (replica: Replica) => method.apply(replica, values),
+    toString: () => `${method.name}(${fc.stringify(values)})`,
+  }));
+  return { weight, arbitrary };
+}
+
+const anyName = fc.constantFrom("a", "a", ...names);
+const anyWrites = fc.array(
+  fc.record<Write>({
+    kind: fc.constantFrom("append", "produce", "produce", "produce with state", "new epoch", "set", "remove"),
+    name: anyName,
+    id: fc.constantFrom("p", "q"),
+  }),
+  { minLength: 1, maxLength: 4 },
+);
+const events = Replica.prototype;
+const anyEvent = fc.oneof(
+  call(8, events.write, anyWrites, fc.constantFrom(1, 2, 5, 12, 30)),
+  call(2, events.trim, anyName, fc.nat(20)),
+  call(2, events.forgetProducers, anyName),
+  call(4, events.collect, fc.nat(20), fc.constantFrom(1, 7, 40, 1_000)),
+  call(2, events.truncate, fc.nat(40)),
+  call(1, events.rollBack, anyWrites),
+  call(1, events.restart),
+  call(1, events.moveTo, fc.constantFrom(names, ["a"], ["a", "c"])),
+  call(1, events.run, fc.record({ kind: fc.constant("delete"), name: anyName })),
+);
+
+it("every lookup equals a plain scan, through truncations, trims, garbage collection, snapshots and splits", () => {
+  const property = fc.property(fc.array(anyEvent, { minLength: 15, maxLength: 30 }), (history) => {
+    const replica = new Replica();
+    for (const event of history) {
+      event.applyTo(replica);
+      replica.compare();
+    }
+    // Garbage collection finds its rows through the same indexes, so a row that they miss would stay.
+    replica.run(...names.map((name): Command => ({ kind: "delete", name })));
+    replica.collect(0, 1e6);
+    expect(scan(replica.database.sql).filter(({ kind }) => kind !== "delete")).toEqual([]);
+  });
+  fc.assert(property, { numRuns: 25 });
+}, 120_000);
+
+const produce: Write = { kind: "produce", name: "a", id: "p" };
+
+it("finds each batch of a producer that started again while its old rows are still there", () => {
+  const replica = new Replica();
+  replica.write([produce, { kind: "append", name: "b", id: "" }], RUN_SPAN);
+  replica.forgetProducers("a");
+  replica.write([produce], 2 * RUN_SPAN);
+  expect(scan(replica.database.sql).filter(({ producer_seq }) => producer_seq === 40)).toHaveLength(2);
+  replica.compare();
+});
+
+it("forms no runs if a log's rows are far apart", () => {
+  const replica = new Replica();
+  const logs = Array.from({ length: RUN_GAP_MAX + 1 }, (_, at) => ({ ...produce, name: `log-${at}` }));
+  replica.write(logs, 3);
+  const batches = scan(replica.database.sql).filter(({ count }) => count > 0);
+  expect(new Set(batches.flatMap((row) => [row.run, row.producer_run]))).toEqual(new Set([0]));
+});
+
+describe("damage does not hide a row that has no index entry", () => {
+  function damaged(write: Write, column: string) {
+    const replica = new Replica();
+    replica.write([write], 5);
+    replica.database.sql.exec(`UPDATE entries SET ${column} = coalesce(${column}, 0) + 1 WHERE idx = 6`);
+    return replica.storage.view(everything);
+  }
+  const log = toIndex(1);
+
+  it.each(["log", "run", "start", "key"])("the last batch of a log, with a wrong %s", (column) => {
+    expect(() => damaged(produce, column).tail(log)).toThrow("entry 6 is damaged");
+  });
+
+  it.each(["log", "producer", "producer_run", "producer_seq"])("a producer's, with a wrong %s", (column) => {
+    expect(() => damaged(produce, column).lastBatch(log, "p")).toThrow("entry 6 is damaged");
+  });
+
+  it.each(["log", "run", "key", "removes"])("the last version of a key, with a wrong %s", (column) => {
+    expect(() => damaged({ ...produce, kind: "set" }, column).metadata(log, "p")).toThrow(
+      "entry 6 is damaged",
+    );
+  });
+});
