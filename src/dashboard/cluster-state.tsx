@@ -162,14 +162,17 @@ export function HealthBadge() {
   );
 }
 
+/** Shows the commands in a text, which stand between backticks, as code. */
+export const withCode = (text: string) =>
+  text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
+
 /** What is wrong, and what to do; nothing if all is well. */
 export function HealthBanner() {
   const { health, nodeHealth, isLeaderless } = useClusterState();
   if (health === null || health.level === "well") return null;
-  const parts = nodeHealth?.level === health.level ? nodeHealth.text.split("`") : [];
   return (
     <p role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
-      {parts.map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+      {nodeHealth?.level === health.level && withCode(nodeHealth.text)}
       {health.level === "warning" && <HandlerWarning />}
       {isLeaderless && " What you see here may not be the newest."} <a href="#/incidents">What to do</a>
     </p>

@@ -1,7 +1,8 @@
 import { clusterNameOf, firstSlotOf, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
-import type { Members } from "../core/raft/configuration.ts";
+import { type Members, votersIn } from "../core/raft/configuration.ts";
 import { type Index, toIndex } from "../core/raft/types.ts";
+import type { Status } from "../protocol/transport/status.ts";
 import { type Shard, shardsOf, splitOff } from "./shard.ts";
 
 /**
@@ -72,6 +73,13 @@ export class MembershipCache {
       this.#shards.delete(name);
     }
     this.learnShards(all[0] ?? shard, count);
+  }
+
+  /** As `learn`, from a node's status. */
+  learnFromStatus(shard: Shard, status: Status): void {
+    // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
+    const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
+    this.learn(shard, { members: votersIn(status.configuration), configurationIndex });
   }
 
   /** A node reported its members. Late reports of older members are ignored. */

@@ -7,6 +7,7 @@ import { hedgeMsOf, type SilentNodes } from "./hedging.ts";
 import type { LeaderHints, Target } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Shard } from "./shard.ts";
+import { nodesSeenBy, statusOf, tryBootstrapRecord } from "./shard-status.ts";
 import type { Call, World } from "./world.ts";
 
 /** The time limit of a probe, and to wake a follower, ms. */
@@ -25,6 +26,7 @@ export class NodeCalls {
   readonly state: RoutingState;
   readonly call: Call;
   readonly shard: Shard;
+  #discovery: Promise<void> | null = null;
 
   constructor(state: RoutingState, call: Call, shard: Shard) {
     this.state = state;
@@ -55,7 +57,7 @@ export class NodeCalls {
     // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
-    const slow = onSlow && silent.watch(node, { ...watched, onSlow, probe });
+    const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
     const options = { timeoutMs, mayForward, slow, knownIndex: membership.configurationIndex(shard) };
     const suspects = silent.suspectsIn(this.present).filter((id) => id !== node.id);
     try {
@@ -70,12 +72,49 @@ export class NodeCalls {
       const { splitPoints }: Answer = answer;
       if (shards !== undefined || splitPoints !== undefined || answer.kind !== "failure")
         membership.learnShards(shard, shards ?? 1, splitPoints);
+      if (isLeaderless(answer)) void this.discover();
       return answer;
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       silent.missed(node, now());
+      void this.discover();
       return lost;
     }
+  }
+
+  /**
+   * Looks for other members if only one is known, at most once for a request. A shard that began with one
+   * node may have three by now. If the first region is lost then, a new isolate has nobody else to ask but
+   * the bootstrap record. It ends as soon as other members are known, and never throws.
+   */
+  async discover(): Promise<void> {
+    const [only, second] = this.present.members;
+    if (only === undefined || second !== undefined) return;
+    this.#discovery ??= new Promise((end) => {
+      this.#askOthers(only, end).then(end, () => end());
+    });
+    await this.#discovery;
+  }
+
+  async #askOthers(known: NodeAddress, onFound: () => void): Promise<void> {
+    const { call, shard, state } = this;
+    const timeoutMs = (call.deadline - state.world.now()) / 2;
+    const isOther = ({ id }: NodeAddress): boolean => id !== known.id;
+    const ask = async (node: NodeAddress): Promise<void> => {
+      const status = await statusOf(call.nodes, node, timeoutMs);
+      if (typeof status === "object") state.membership.learnFromStatus(shard, status);
+      if (this.present.members.some(isOther)) onFound();
+    };
+    const record = await tryBootstrapRecord(call.nodes, shard, null, timeoutMs);
+    await Promise.all(nodesSeenBy(record, shard).filter(isOther).map(ask));
+  }
+
+  /** Makes a slow call start `discover` too. Its next `onSlow` finds the members in `present`. */
+  discovering(onSlow: () => void): () => void {
+    return () => {
+      void this.discover();
+      onSlow();
+    };
   }
 
   /** Wakes a follower. If the leader died while the shard slept, a follower must be awake to start an election. */
@@ -87,6 +126,8 @@ export class NodeCalls {
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
   probe(node: NodeAddress): Promise<boolean> {
     const withoutTenant = new NodeCalls(this.state, { ...this.call, header: {} }, this.shard);
+    // The request itself looks for other members, if it has to.
+    withoutTenant.#discovery = Promise.resolve();
     return withoutTenant.ask({ node, mayForward: false }, { kind: "leader" }, probeMs).then(
       ({ kind }) => kind === "leader",
       () => false,

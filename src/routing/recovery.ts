@@ -1,11 +1,10 @@
 import { firstSlotOf } from "../core/log/slot.ts";
-import { votersIn } from "../core/raft/configuration.ts";
-import { toIndex } from "../core/raft/types.ts";
 import { Problem } from "../protocol/http/problem.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, shardLost } from "./attempts.ts";
 import { bootstrap } from "./bootstrap.ts";
+import { hedgeMsOf } from "./hedging.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import {
   type Discovery,
@@ -72,14 +71,14 @@ export async function checkStatus(
   // Each answer counts at once, because a search may not end in time.
   const learn = (status: Status): void => {
     heard?.(status);
-    // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
-    const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
-    membership.learn(shard, { members: votersIn(status.configuration), configurationIndex });
+    membership.learnFromStatus(shard, status);
   };
   const { members } = calls.present;
+  // If the only known node hangs, nobody else can name the members that were added since.
+  const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
   // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has the records.
   const discover: Discovery = async (ask, asked, found) => {
-    await orElse(timeoutMs / 2, asked, null);
+    await orElse(patienceMs, asked, null);
     if (isLed(found)) return;
     const record = await tryBootstrapRecord(call.nodes, shard, null, (until - world.now()) / 2);
     await ask([...shard.members, ...nodesSeenBy(record, shard)], until - world.now());

@@ -1,4 +1,5 @@
 import { clusterNameOf } from "../core/log/slot.ts";
+import type { NodeId } from "../core/raft/types.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
 import type { FailureReason, NodeAddress, QueryRequest } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
@@ -51,6 +52,11 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   };
 
   for (;;) {
+    if (calls.present !== present) {
+      present = calls.present;
+      order = readOrder(calls);
+      at = 0;
+    }
     const next = hedged.hasResult ? null : nextIdleNode();
     if (next !== null) start(next);
     if (hedged.size === 0 && !hedged.hasResult) throw attempts.problem();
@@ -65,10 +71,6 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     const hasNewMembers = calls.present !== present;
     isHopeless = isFinal(answer) || reason === "archive-unavailable";
     if (!isHopeless || hasNewMembers || at < order.length) await beforeRetry(calls, attempts, hasNewMembers);
-    if (calls.present === present) continue;
-    present = calls.present;
-    order = readOrder(calls);
-    at = 0;
   }
 }
 
@@ -92,7 +94,7 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
       hedgeMs: hedgeMsOf(call.env),
       waitMs: 0,
       now: () => world.now(),
-      onSlow,
+      onSlow: calls.discovering(onSlow),
     });
     const response = await call.nodes.socket(node, opening, timeoutMs, slow).catch(nullIfLost);
     if (response !== null) silent.answered(node, null);
@@ -104,18 +106,21 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
     return response;
   };
   calls.probeSilent();
-  const hosts = [...socketOrder(calls)];
+  const asked = new Set<NodeId>();
   for (;;) {
     const leftMs = call.deadline - world.now();
-    const node = leftMs > 0 ? hosts.shift() : undefined;
-    if (node !== undefined)
+    const node = leftMs > 0 ? socketOrder(calls).find(({ id }) => !asked.has(id)) : undefined;
+    if (node !== undefined) {
+      asked.add(node.id);
       hedged.start(node, (onSlow) => open(node, Math.min(leftMs, openingMsMax), onSlow));
+    }
     if (hedged.size === 0 && !hedged.hasResult)
       throw failureProblem(isFull ? "too-many-readers" : "not-leader", clusterNameOf(shard.name));
     const response = await hedged.next();
     if (response === "slow") continue;
     if (response?.status === 101) return response;
     isFull ||= response?.status === 429;
+    if (!isFull) await calls.discover();
   }
 }
 

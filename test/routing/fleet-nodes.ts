@@ -28,7 +28,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   /** Shards whose nodes tell the Worker that they have no leader. */
   readonly leaderless = new Set<string>();
   /** The bootstrap record of each shard. A fleet begins with `main` set up. */
-  readonly bootstrapRecords = new Map<string, BootstrapRecord>([["main", { shards: 1, lastId: 3 }]]);
+  readonly bootstrapRecords = new Map<string, BootstrapRecord>();
   readonly asked: Request[] = [];
   readonly events: Event[] = [];
   readonly world: World = {
@@ -38,16 +38,21 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     sleep: async (ms) => this.fleet.pass(ms),
   };
 
-  constructor(others: Partial<NodeOptions> = {}, archive: MemoryBucket | null = null) {
-    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others }, archive);
+  constructor(
+    others: Partial<NodeOptions> = {},
+    archive: MemoryBucket | null = null,
+    regions = ["wnam", "enam", "weur"],
+  ) {
+    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others }, archive, { regions });
+    this.bootstrapRecords.set("main", { shards: 1, lastId: regions.length });
     this.fleet.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
   }
 
   /** The API in a new isolate, on the clock of the nodes. */
-  isolate(): Harness {
+  isolate(...settings: ConstructorParameters<typeof Harness>): Harness {
     const { now } = this.world;
     const clock = { get: now, set: (at: number) => this.fleet.pass(at - now()) };
-    return Object.defineProperties(new Harness(), { nodes: { value: this }, now: clock });
+    return Object.defineProperties(new Harness(...settings), { nodes: { value: this }, now: clock });
   }
 
   async ask<R extends Request>(to: NodeAddress, request: R, asked: AskOptions): Promise<Reply<AnswerOf<R>>> {

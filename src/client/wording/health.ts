@@ -57,7 +57,7 @@ export function healthOf(status: ClusterStatus, elections = 0): Health {
     troubleOf(shard, subject, shard.id === shown ? elections : 0),
   );
   const ofHandlers = handlerTroubleText(status.handlers ?? []);
-  const { level, text } = verdictOf(ofNodes, ofHandlers) ?? well(wellText(status));
+  const { level, text } = verdictOf(ofNodes ?? partlyGrown(status), ofHandlers) ?? well(wellText(status));
   const members = shardsIn(status).flatMap((shard) => shard.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
@@ -239,13 +239,29 @@ function degraded(shard: ShardSummary, { noun, flag }: Subject): Health | null {
       "It serves, but calls to the archive fail, so old records may be unreadable. The Worker's log says why.",
     behind.length > 0 &&
       `It serves, but ${namedWith(behind, "is far behind, and receives what it lacks", "are far behind, and receive what they lack")}.`,
-    configuration?.faultTolerance === 0 &&
-      `It serves, but no node may fail. Add some: \`timberline members add REGION${flag}\`.`,
+    configuration?.voters.length === 2 &&
+      `It serves, but no node may fail. Add a third: \`timberline members add REGION${flag}\`.`,
     split && stuckText(split),
     overload && overloadText(overload),
   ].find((finding) => typeof finding === "string");
   return text === undefined ? null : warning(text);
 }
+
+/** Whether a shard has only one voter. */
+export const hasOneNode = ({ configuration }: ShardSummary): boolean => configuration?.voters.length === 1;
+
+/** One node is a choice. But if other shards have more, the cluster's growth has stopped halfway. */
+function partlyGrown(status: ClusterStatus): Health | null {
+  const grown = shardsIn(status).find((shard) => !hasOneNode(shard));
+  if (grown === undefined) return null;
+  const command = `timberline members set ${grown.members.map(({ region }) => region).join(",")}`;
+  const text = `It serves, but has only one node, while other shards have more. Run \`${command}\`.`;
+  return worstIn(status, (shard) => (hasOneNode(shard) ? warning(text) : null));
+}
+
+const oneNodeRisk =
+  "Its logs are unavailable while its region is down, and you need a backup if its storage is lost or " +
+  "damaged. To grow to three regions, use `timberline members set`.";
 
 function wellText(status: ClusterStatus): string {
   const shards = shardsIn(status);
@@ -254,6 +270,10 @@ function wellText(status: ClusterStatus): string {
     "node",
   );
   const sleeps = shards.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
+  if (shards.every(hasOneNode)) {
+    const one = shards.length === 1 ? "There is only one node" : "Each shard has only one node";
+    return `All is well. ${one}.${sleeps} ${oneNodeRisk}`;
+  }
   const leads = shards.length === 1 ? `node ${status.leader} leads` : "each shard has a leader";
   return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}`;
 }

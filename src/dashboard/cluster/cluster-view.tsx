@@ -1,6 +1,6 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
-import { nodeTimeoutMs, ShardChoice, tones, useClusterState } from "../cluster-state.tsx";
+import { nodeTimeoutMs, ShardChoice, tones, useClusterState, withCode } from "../cluster-state.tsx";
 import { historyHook, type Polled, type Query, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
@@ -44,7 +44,7 @@ export function ClusterView() {
         {whole?.shards === undefined && actions}
       </div>
       <Failure of={error ?? chosen.error} />
-      {health?.level === "well" && <p class="soft">{health.text}</p>}
+      {health?.level === "well" && <p class="soft">{withCode(health.text)}</p>}
       <SplitProgress />
       {whole?.shards && (
         <>

@@ -8,7 +8,7 @@ import type { Vars } from "./vars.ts";
 export const NODES_MAX = 7;
 
 /** Whether a shard can have this many nodes. */
-function isShardSize(size: number): boolean {
+export function isShardSize(size: number): boolean {
   return size % 2 === 1 && size <= NODES_MAX;
 }
 

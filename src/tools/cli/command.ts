@@ -6,6 +6,7 @@ import type { Start } from "../../client/reading.ts";
 import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { shardCounts } from "../../core/log/slot.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
+import { isShardSize, NODES_MAX } from "../../protocol/platform/placement.ts";
 import { Failure } from "./failure.ts";
 
 /** Fills an empty command of Commander with its help, its inputs and its action. */
@@ -219,6 +220,13 @@ export function position(text: string): Start {
 export function region(text: string): Region {
   if (Object.hasOwn(regionNames, text)) return text as Region;
   throw new InvalidArgumentError(`The regions are ${Object.keys(regionNames).join(", ")}.`);
+}
+
+/** Reads the regions of a shard's nodes, written as in `TIMBERLINE_REGIONS`. */
+export function regionList(text: string): readonly Region[] {
+  const regions = text.split(",").map((one) => region(one.trim()));
+  if (isShardSize(regions.length)) return regions;
+  throw new InvalidArgumentError(`It is an odd number of regions, at most ${NODES_MAX}: weur,eeur,enam.`);
 }
 
 const noteOn = (region: string): string =>

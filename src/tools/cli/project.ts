@@ -8,8 +8,17 @@ import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
 const ROOT = resolve(fileURLToPath(new URL("../../..", import.meta.url)));
 const TEMPLATE = join(ROOT, "templates/project");
 
+interface ProjectOptions {
+  readonly isDryRun?: boolean;
+  /** The value of `TIMBERLINE_REGIONS`, instead of the template's. */
+  readonly regions?: string | undefined;
+}
+
 /** Writes a new project, and returns its files. Throws, and writes nothing, if one of them exists. */
-export function makeProject(directory: string, { isDryRun = false } = {}): readonly string[] {
+export function makeProject(
+  directory: string,
+  { isDryRun, regions }: ProjectOptions = {},
+): readonly string[] {
   const { dependencies, devDependencies } = manifest();
   const values = {
     ...dependencies,
@@ -22,7 +31,7 @@ export function makeProject(directory: string, { isDryRun = false } = {}): reado
   const files = readdirSync(TEMPLATE).map((name) => ({
     // npm leaves a .gitignore out of a package, so the template calls it _gitignore.
     path: join(directory, name.replace(/^_/, ".")),
-    text: filled(readFileSync(join(TEMPLATE, name), "utf8"), values),
+    text: withRegions(filled(readFileSync(join(TEMPLATE, name), "utf8"), values), regions),
   }));
   const paths = files.map(({ path }) => path);
   const existing = paths.filter((path) => existsSync(path));
@@ -62,6 +71,9 @@ function filled(text: string, values: Readonly<Record<string, string>>): string 
     text,
   );
 }
+
+const withRegions = (text: string, regions: string | undefined): string =>
+  text.replace(/(?<=^TIMBERLINE_REGIONS = ")[^"]+/m, (usual) => regions ?? usual);
 
 /** The directory's name, changed into a name that Cloudflare allows for a Worker. */
 function workerName(directory: string): string {

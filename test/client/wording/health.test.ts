@@ -65,7 +65,19 @@ describe("the health of a cluster", () => {
       "the storage of node 1 (region-1) is nearly full",
       status([member(1, { storageBytes: 81, storageLimitBytes: 100 }), member(2), member(3)]),
     ],
-    ["warning", "no node may fail", status([member(1)])],
+    ["well", "only one node. Its logs are unavailable while its region is down", status([member(1)])],
+    ["warning", "no node may fail", status([member(1), member(2)])],
+    [
+      "warning",
+      "Shard 8: It serves, but has only one node, while other shards have more",
+      status(three, {
+        shard: "0",
+        shards: [
+          { ...status(three), id: "0" },
+          { ...status([member(1)]), id: "8" },
+        ],
+      }),
+    ],
     [
       "down",
       "Only 1 of 3 nodes answers, and it takes 2",
@@ -240,7 +252,7 @@ describe("the health of handlers", () => {
 
   test("shows beside a warning about nodes, the worst handler first, but not in an outage", () => {
     const handlers = [handler({ deadLetters: 1 }), handler({ name: "mail", status: "stopped" })];
-    const { text } = healthOf(status([member(1)], { handlers }));
+    const { text } = healthOf(status([member(1), member(2)], { handlers }));
     expect(text).toMatch(/no node may fail.+mail has stopped.+other trouble in handler bill/);
     expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });

@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { entry } from "./program.ts";
 
-test("a new project contains the package, which may be in a folder of any name", async () => {
+test("a new project has its regions and the package, which may be in a folder of any name", async () => {
   const root = mkdtempSync(join(tmpdir(), 'timberline $& "quoted" '));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const part of ["package.json", "templates", "src/tools/cli/project.ts", "src/tools/local"])
     cpSync(part, join(root, part), { recursive: true });
-  const program = `import { makeProject } from "./src/tools/cli/project.ts"; makeProject("project");`;
+  const program = `import { makeProject } from "./src/tools/cli/project.ts";
+    makeProject("project", { regions: "oc" });`;
   execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: root });
   const { dependencies } = JSON.parse(readFileSync(join(root, "project/package.json"), "utf8"));
   expect(dependencies).toEqual({
@@ -18,6 +19,7 @@ test("a new project contains the package, which may be in a folder of any name",
     timberline: expect.stringMatching(/^file:timberline-.*\.tgz$/),
     zod: expect.stringMatching(/^\^4[\d.]+$/),
   });
+  expect(readFileSync(join(root, "project/wrangler.toml"), "utf8")).toMatch(/^TIMBERLINE_REGIONS = "oc"$/m);
   expect(existsSync(join(root, "project", dependencies.timberline.slice("file:".length)))).toBe(true);
 });
 

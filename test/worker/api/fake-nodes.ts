@@ -126,7 +126,10 @@ export class FakeNodes implements Nodes {
     const peers = isLeader ? peersOf(indexed.configuration, leader, index) : [];
     return {
       ...{ identity, phase, role: isLeader ? "leader" : "follower", currentTerm: 1, leader },
-      ...{ commitIndex: index, lastIndex: index, peers, corruptEntries: 0 },
+      commitIndex: toIndex(Math.max(index, indexed.configurationIndex)),
+      lastIndex: index,
+      peers,
+      corruptEntries: 0,
       ...{
         format: newestFormat,
         clock: this.clock,

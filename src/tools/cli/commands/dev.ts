@@ -21,7 +21,7 @@ export const dev = command({
     data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
     worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", name),
     path: option("--path <PATH>", "where that Worker mounts the API (default: /)", name),
-    nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["3", "5"]),
+    nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["1", "3", "5"]),
     shards: option(
       "--shards <N>",
       "how many shards share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",

@@ -1,6 +1,7 @@
-import { argument, basePathOption, command, option } from "../command.ts";
+import { misplacedText } from "../../../client/wording/settings.ts";
+import { argument, basePathOption, command, option, regionList } from "../command.ts";
 import { Failure } from "../failure.ts";
-import { answer, quoted, styled } from "../output.ts";
+import { answer, quoted, say, styled } from "../output.ts";
 import { makeProject, packIfNeeded } from "../project.ts";
 import type { Change } from "../setup/draft.ts";
 import type { Finding } from "../setup/inspect.ts";
@@ -12,19 +13,25 @@ export const init = command({
   takes: {
     directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)"),
     path: basePathOption,
+    regions: option(
+      "--regions <LIST>",
+      "where the nodes live; one region costs less, and can grow later (default: wnam,enam,weur)",
+      regionList,
+    ),
     isDryRun: option("--dry-run", "show the changes, and write nothing"),
   },
-  async run({ directory = ".", path, isDryRun = false }) {
+  async run({ directory = ".", path, regions, isDryRun = false }) {
+    say(misplacedText(regions ?? []));
     // Loaded on demand, so that other commands start without the parsers.
     const { applicationAround, describeEntry, inspectProject } = await import("../setup/inspect.ts");
-    const project = inspectProject(directory, path);
+    const project = inspectProject(directory, path, regions?.join(","));
     if (project === null) {
       const around = applicationAround(directory);
       if (around !== undefined)
         throw new Failure(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
-      const files = makeProject(directory, { isDryRun });
+      const files = makeProject(directory, { isDryRun, regions: regions?.join(",") });
       if (isDryRun) await answer({ files }, () => `Would make a project: ${files.join(", ")}`);
-      else await answer({ directory }, newProjectText);
+      else await answer({ directory }, () => newProjectText(directory) + regionsText(regions));
       return;
     }
 
@@ -40,7 +47,8 @@ export const init = command({
       if (addsDependency(changes)) packIfNeeded(directory);
       draft.save();
     }
-    await answer({ directory, path, isDryRun, changes, unfixed, ...describeEntry(project) }, reportText);
+    const report = { directory, path, isDryRun, changes, unfixed, ...describeEntry(project) };
+    await answer(report, () => reportText(report) + (project.hasTimberline ? "" : regionsText(regions)));
   },
 });
 
@@ -74,6 +82,16 @@ function reportText(report: Report): string {
   return paragraphs.join("\n\n");
 }
 
+/** A last paragraph that offers one region, or says what that choice means. */
+function regionsText(regions: readonly string[] | undefined): string {
+  if (regions === undefined)
+    return `\n\nBy default, three regions keep each record. One region costs less, and can grow later.
+For that, set TIMBERLINE_REGIONS to one region before the first request, as \`init --regions weur\` does.`;
+  if (regions.length > 1) return "";
+  return `\n\nThe cluster has one node. It is unavailable while ${regions[0]} is down, and you need a backup
+if its storage is lost or damaged. To grow to three regions later, use \`timberline members set\`.`;
+}
+
 function changeText({ file, diff }: Change): string {
   const coloured = diff.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
   return [styled("bold", file), ...coloured].join("\n");
@@ -101,7 +119,7 @@ The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhos
 The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
 }
 
-function newProjectText({ directory }: { readonly directory: string }): string {
+function newProjectText(directory: string): string {
   const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
   return `Made a project in ${directory}. Start a cluster on this machine:
 

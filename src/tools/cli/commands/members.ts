@@ -2,13 +2,25 @@ import { setTimeout } from "node:timers/promises";
 import type { Cluster, MembersChange } from "../../../client/cluster.ts";
 import type {
   ClusterConfiguration,
+  ClusterMember,
   ClusterStatus,
   Region,
   ShardSummary,
 } from "../../../client/cluster-status.ts";
 import { healthOf, shardsIn, toleranceText } from "../../../client/wording/health.ts";
 import { misplacedText } from "../../../client/wording/settings.ts";
-import { argument, command, commandSet, region, regionHelp, shardOption, whole } from "../command.ts";
+import { listOf } from "../../../client/wording/text.ts";
+import { assertWithin } from "../../../protocol/platform/placement.ts";
+import {
+  argument,
+  command,
+  commandSet,
+  region,
+  regionHelp,
+  regionList,
+  shardOption,
+  whole,
+} from "../command.ts";
 import { connect } from "../connect.ts";
 import { Failure, misuse, sentenceOf } from "../failure.ts";
 import { answer, say } from "../output.ts";
@@ -55,6 +67,14 @@ export const members = commandSet("Add, remove and replace nodes while the clust
     },
     run: ({ from, to }) => moveRegion(from, to),
   }),
+
+  set: command({
+    about: "Give every shard one node in each of these regions, such as to grow from one region to three.",
+    notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${regionHelp}`,
+    example: "weur,eeur,enam",
+    takes: { regions: argument("<regions>", "an odd number of regions, separated by commas", regionList) },
+    run: ({ regions }) => setRegions(regions),
+  }),
 });
 
 /** The status of a cluster. Throws `Failure` at a limit of the account: it may last for hours, and each poll uses up more. */
@@ -85,39 +105,91 @@ async function change(
   await applyChange(cluster, status.shard, status.configuration, wanted);
 }
 
-/** Replaces the nodes of a region in all shards at once. A shard that fails does not stop the others. */
 async function moveRegion(from: Region, to: Region): Promise<void> {
   if (from === to)
     throw misuse("Name two different regions. `timberline members replace` keeps a node's region.");
+  await changeAllShards([to], `may have nodes in ${from}`, (members) => {
+    const remove = members.filter(({ region }) => region === from).map(({ id }) => id);
+    return { add: remove.map(() => ({ region: to })), remove };
+  });
+  say(`No node is in ${from} now.`);
+}
+
+/** A shard gets all its new nodes in one change. Two voters would stop when either of them fails. */
+async function setRegions(regions: readonly Region[]): Promise<void> {
+  await changeAllShards(regions, "may have other regions", (members) => {
+    const missing = [...regions];
+    const remove: number[] = [];
+    for (const { id, region } of members) {
+      const at = missing.indexOf(region as Region);
+      if (at < 0) remove.push(id);
+      else missing.splice(at, 1);
+    }
+    return { add: missing.map((region) => ({ region })), remove };
+  });
+  say(`Every shard is in ${regions.join(", ")} now.`);
+}
+
+/** What is left to do in a shard with these members. */
+type Plan = (members: readonly ClusterMember[]) => Required<Pick<MembersChange, "add" | "remove">>;
+
+/**
+ * Changes all shards at once. A shard that fails does not stop the others. `regions` may get new nodes.
+ * `unfinished` describes a shard in which something is left to do.
+ */
+async function changeAllShards(regions: readonly Region[], unfinished: string, plan: Plan): Promise<void> {
   const cluster = connect().timberline.cluster();
   const status = await statusOf(cluster);
-  say(misplacedText([to]));
-  const move = async ({ id, configuration, members }: ShardSummary): Promise<void> => {
-    const remove = members.filter(({ region }) => region === from).map((member) => member.id);
-    // If no node answers, the members are not known.
-    if (remove.length === 0 && configuration !== null) return;
-    const shard = status.shards && id;
+  assertWithin(
+    { TIMBERLINE_JURISDICTION: status.jurisdiction ?? "" },
+    regions,
+    "The command",
+    "invalid-body",
+  );
+  say(misplacedText(regions));
+  const isDone = ({ configuration, members }: ShardState): boolean => {
+    const { add, remove } = plan(members);
+    return configuration?.state === "stable" && add.length + remove.length === 0;
+  };
+  const changeShard = async (summary: ShardSummary): Promise<void> => {
+    const shard = status.shards && summary.id;
     try {
-      await applyChange(cluster, shard, configuration, { add: remove.map(() => ({ region: to })), remove });
+      const state = await afterEarlierChange(cluster, shard, summary);
+      if (!isDone(state)) await applyChange(cluster, shard, state.configuration, plan(state.members));
     } catch (error) {
       say(about(shard, sentenceOf(error)));
       throw error;
     }
   };
-  const results = await Promise.allSettled(shardsIn(status).map(move));
-  if (results.some((result) => result.status === "rejected"))
-    throw new Failure(
-      `Some nodes may still be in ${from}. Run the same command again: it does only what is left.`,
-    );
-  // A split takes the regions that its shard had when it began, and the new shard is listed only when it has the logs.
-  const missed = shardsIn(await statusOf(cluster))
+  const results = await Promise.allSettled(shardsIn(status).map(changeShard));
+  const again = `Some shards ${unfinished}. Run the same command again: it does only what is left.`;
+  if (results.some((result) => result.status === "rejected")) throw new Failure(again);
+  const after = shardsIn(await statusOf(cluster));
+  // A split takes the regions that its shard had when it began, and the new shard is listed only when it has
+  // the logs.
+  const missed = after
     .flatMap(({ id, split }) => [id, split?.into ?? id])
-    .find((id) => !shardsIn(status).some((moved) => moved.id === id));
+    .find((id) => !shardsIn(status).some((changed) => changed.id === id));
   if (missed !== undefined)
     throw new Failure(
-      `Shard ${missed} comes from a split, and may have nodes in ${from}. Run the same command again when \`timberline shards\` lists it. If the split can't go on: \`timberline shards cancel\`.`,
+      `Shard ${missed} comes from a split, and ${unfinished}. Run the same command again when ` +
+        "`timberline shards` lists it. If the split can't go on: `timberline shards cancel`.",
     );
-  say(`No node is in ${from} now.`);
+  // A change also ends if a new node loses its storage, or somebody removes it.
+  if (!after.every(isDone)) throw new Failure(again);
+}
+
+type ShardState = Pick<ShardSummary, "configuration" | "members">;
+
+/** Waits for a change that is in progress, such as that of an interrupted run. */
+async function afterEarlierChange(
+  cluster: Cluster,
+  shard: string | undefined,
+  seen: ShardState,
+): Promise<ShardState> {
+  if (seen.configuration === null || seen.configuration.state === "stable") return seen;
+  say(about(shard, "Waiting for an earlier change. If it is stuck, remove its new nodes."));
+  return untilStable(cluster, shard);
 }
 
 /** A sentence about a shard. `shard` is undefined if the cluster has only one. */
@@ -137,24 +209,28 @@ async function applyChange(
     { ...wanted, expectedIndex: seen.index },
     { shard },
   );
-  const final = configuration.state === "stable" ? configuration : await untilStable(cluster, shard, added);
-  const voters = (await cluster.status({ shard })).members.filter(({ id }) => final.voters.includes(id));
+  if (configuration.state !== "stable") say(about(shard, begunText(added)));
+  const { configuration: final, members } = await untilStable(cluster, shard, configuration.index);
+  const voters = members.filter(({ id }) => final.voters.includes(id));
   const text = `The voters are ${final.voters.join(", ")} now; ${toleranceText(voters)}.`;
   await answer({ shard, configuration: final, added }, () => about(shard, text));
 }
 
-/** Waits for the end of a change. The change goes on even if this program ends. */
-async function untilStable(
-  cluster: Cluster,
-  shard: string | undefined,
-  added: readonly number[],
-): Promise<ClusterConfiguration> {
+function begunText(added: readonly number[]): string {
   const verb = added.length === 1 ? "receives" : "receive";
-  const more = added.length === 0 ? "" : ` ${added.map((id) => `Node ${id}`).join(" and ")} ${verb} the log.`;
-  say(about(shard, `The change has begun, and ends by itself: you may interrupt this.${more}`));
+  const more = added.length === 0 ? "" : ` ${listOf("Node", added.map(String))} ${verb} the log.`;
+  return `The change has begun, and ends by itself: you may interrupt this.${more}`;
+}
+
+/**
+ * Waits for the end of the change that began at the index `from`. It goes on even if this program ends.
+ * Until its last step is committed, a shard that had one node may still depend on that node.
+ */
+async function untilStable(cluster: Cluster, shard: string | undefined, from = 0) {
   for (;;) {
-    const { configuration } = await statusOf(cluster, shard);
-    if (configuration?.state === "stable") return configuration;
+    const { configuration, commitIndex, asleep, members } = await statusOf(cluster, shard);
+    const isLastStep = configuration?.state === "stable" && configuration.index >= from;
+    if (isLastStep && (asleep || configuration.index <= commitIndex)) return { configuration, members };
     await setTimeout(pollMs);
   }
 }

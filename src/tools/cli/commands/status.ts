@@ -5,6 +5,7 @@ import { unreachable, workerLimitIn } from "../../../client/failure.ts";
 import {
   down,
   type Health,
+  hasOneNode,
   healthOf,
   replacementText,
   type Subject,
@@ -265,7 +266,8 @@ function regionCheck(status: ClusterStatus): Health {
     jurisdiction === undefined || hasOneRegion(shard) ? wrongRegions(shard, subject) : null,
   );
   const spread = shards === undefined ? "one node in each" : "no shard has two nodes in one of them";
-  const how = jurisdiction === undefined ? spread : `in the jurisdiction ${jurisdiction}`;
+  const layout = shardsIn(status).every(hasOneNode) ? "no other region has a copy" : spread;
+  const how = jurisdiction === undefined ? layout : `in the jurisdiction ${jurisdiction}`;
   return wrong ?? well(`${[...regions].join(", ")}: ${how}.`);
 }
 

@@ -9,7 +9,7 @@ import { Draft, type Fault, lacking } from "./draft.ts";
 import { codeOf, entryFaults } from "./entry.ts";
 import { bindingFaults, classFaults } from "./objects.ts";
 import { secretFaults } from "./secret.ts";
-import { variableFaults } from "./variables.ts";
+import { regionFaults, variableFaults } from "./variables.ts";
 
 type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<Fault>;
 
@@ -45,15 +45,17 @@ export interface Inspection {
 /**
  * Finds the faults of a project, and fixes them in a draft. Each rule sees the earlier fixes, so an
  * environment does not repeat what it inherits. Null: the directory has no configuration of Wrangler.
+ * `regions` is the value that `TIMBERLINE_REGIONS` must have, if the user has chosen one.
  */
-export function inspectProject(directory: string, basePath: string): Inspection | null {
+export function inspectProject(directory: string, basePath: string, regions?: string): Inspection | null {
   const draft = new Draft(directory);
   const file = configFileOf(draft);
   if (file === undefined) return null;
   const hasTimberline = /timberline_?(node|runner)/i.test(draft.read(file));
   const findings: Finding[] = [];
   const refused = new Set<string>();
-  for (let fault of faultsOf(draft, file, basePath)) {
+  const chosen: Rule = (one) => (regions === undefined ? [] : regionFaults(one, regions, hasTimberline));
+  for (let fault of faultsOf([chosen, ...rules], draft, file, basePath)) {
     if (refused.has(fault.file)) continue;
     if ((fault.fix || !fault.isWarning) && !draft.isUtf8(fault.file)) {
       refused.add(fault.file);
@@ -96,7 +98,7 @@ export function describeEntry({ draft, file }: Inspection) {
   return { entry, usesHono: /\bnew \w*Hono\b/.test(code), isMounted: /\btimberline[(<]/.test(code) };
 }
 
-function* faultsOf(draft: Draft, file: string, basePath: string): Generator<Fault> {
+function* faultsOf(all: readonly Rule[], draft: Draft, file: string, basePath: string): Generator<Fault> {
   let environments: readonly Environment[];
   try {
     environments = environmentsOf(draft, file);
@@ -111,7 +113,7 @@ https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate
     yield { file, text };
     return;
   }
-  for (const rule of rules) {
+  for (const rule of all) {
     for (const [at, original] of environments.entries()) {
       const environment = environmentsOf(draft, file)[at] ?? original;
       const where = environment.name === null ? "" : `Environment ${environment.name}: `;

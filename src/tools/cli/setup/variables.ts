@@ -7,7 +7,7 @@ import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
 import type { Environment } from "./config.ts";
-import type { Draft, Fault } from "./draft.ts";
+import { type Draft, type Fault, lacking } from "./draft.ts";
 import { secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
@@ -34,6 +34,24 @@ export function* variableFaults(environment: Environment, draft: Draft): Generat
   // These values may be right after all: code can set the regions, and the audience can be a secret.
   for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
   yield* localFaults(secretFilesOf(environment, draft), draft, vars);
+}
+
+/** Sets the regions, unless the project `hasTimberline`: its cluster may exist, and would not move. */
+export function* regionFaults(
+  { file, path, settings }: Environment,
+  regions: string,
+  hasTimberline: boolean,
+): Generator<Fault> {
+  const present = settings.vars?.TIMBERLINE_REGIONS;
+  if (present === regions) return;
+  if (present === undefined && !hasTimberline) {
+    const addition = { path: [...path, "vars", "TIMBERLINE_REGIONS"], value: regions };
+    yield lacking(file, "The regions are not set.", addition);
+    return;
+  }
+  const text = `If the cluster does not exist yet, set TIMBERLINE_REGIONS to "${regions}".
+Otherwise leave out --regions, and run \`timberline members set ${regions}\`.`;
+  yield { file, text };
 }
 
 const unknownVariable = (file: string, name: string): Fault => ({

@@ -10,7 +10,7 @@ import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protoc
 import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { inIdentity, type Shard } from "../../../routing/shard.ts";
+import { inIdentity, recordAddressOf, type Shard } from "../../../routing/shard.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { reachShard } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
@@ -123,6 +123,12 @@ async function attempt(
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const exact = api.membership.exact(shard);
   const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
+  // If the only voter's region is lost after the change, a new isolate finds the new members only through
+  // the bootstrap record. So this change, unlike others, must wait for it.
+  if (before.configuration.voters.length === 1 && add.length > 0) {
+    const record = { shards: exact.shards, lastId: Math.max(...add.map(({ id }) => id)) };
+    await reachingAll(leftMs(ctx), call.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
+  }
   await leaveTombstones(call.nodes, exact, before, add);
   const answer = await send({ add, remove: asked.remove, expectedIndex: before.configurationIndex });
   return { answer, added: add.map(({ id }) => id) };

@@ -58,6 +58,17 @@ test("`members move` does not report success while a shard is being split off", 
   expect(code).toBe(1);
 });
 
+test("`members set` keeps the nodes that fit, and takes a region twice", async () => {
+  const api = await fourShards();
+  const program = await programFor(api);
+  expect((await program.run("members", "set", "weur,eeur")).stderr).toContain("an odd number");
+  // With spaces, the first region alone must not count: that would leave one node.
+  expect((await program.run("members", "set", "weur", "eeur", "weur")).code).toBe(2);
+  expect((await program.run("members", "set", "weur,eeur,weur")).code).toBe(0);
+  const members = ["weur", "eeur", "weur"].map((region, at) => ({ id: 3 + at, region }));
+  expect((await api.send("GET", "/v1/cluster")).json.shards).toMatchObject(Array(4).fill({ members }));
+});
+
 test("`shards cancel` cancels a split only while it copies", async () => {
   const api = await fourShards();
   const program = await programFor(api);
