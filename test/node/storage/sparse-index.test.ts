@@ -70,6 +70,10 @@ class Replica {
     this.run({ kind: "trim", name, before: toSeq(Math.max(0, (head?.tail.seq ?? 0) - kept)) });
   }
 
+  delete(name: string): void {
+    this.run({ kind: "delete", name });
+  }
+
   forgetProducers(name: string): void {
     this.trim(name, 0);
     this.#now += 2 * PRODUCER_MEMORY_MS;
@@ -147,7 +151,7 @@ const anyEvent = fc.oneof(
   call(1, events.rollBack, anyWrites),
   call(1, events.restart),
   call(1, events.moveTo, fc.constantFrom(names, ["a"], ["a", "c"])),
-  call(1, events.run, fc.record({ kind: fc.constant("delete"), name: anyName })),
+  call(1, events.delete, anyName),
 );
 
 it("every lookup equals a plain scan, through truncations, trims, garbage collection, snapshots and splits", () => {
@@ -158,7 +162,7 @@ it("every lookup equals a plain scan, through truncations, trims, garbage collec
       replica.compare();
     }
     // Garbage collection finds its rows through the same indexes, so a row that they miss would stay.
-    replica.run(...names.map((name): Command => ({ kind: "delete", name })));
+    for (const name of names) replica.delete(name);
     replica.collect(0, 1e6);
     expect(scan(replica.database.sql).filter(({ kind }) => kind !== "delete")).toEqual([]);
   });
