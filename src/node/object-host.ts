@@ -156,7 +156,7 @@ export class ObjectHost implements Host {
    * failed this way would have an unknown outcome, so each request gets a new link.
    */
   #keptLink(to: NodeId): NodeLink {
-    const link = this.#links.get(to) ?? this.#linkTo(to);
+    const link = this.#links.get(to) ?? { ...this.#linkTo(to), spares: [] };
     this.#links.set(to, link);
     return link;
   }

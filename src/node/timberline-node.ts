@@ -178,12 +178,14 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     this.#run(() => this.#sockets?.gone(socket));
   }
 
-  async #route(path: string, request: Request): Promise<Response> {
+  #route(path: string, request: Request): Promise<Response> {
+    if (path === paths.messages) return exchange(request, (body) => this.#messages(body));
+    if (path === paths.call) return exchange(request, (body) => this.#call(body, request));
+    return this.#control(path, request);
+  }
+
+  async #control(path: string, request: Request): Promise<Response> {
     switch (path) {
-      case paths.messages:
-        return exchange(request, (body) => this.#messages(body));
-      case paths.call:
-        return exchange(request, (body) => this.#call(body, request.signal));
       case paths.status:
         return Response.json(this.#status());
       case paths.prepare:
@@ -269,17 +271,17 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Every append and read from a Worker comes here, and goes on to `Node.request` in `node.ts`. `signal` aborts if the client hangs
-   * up, or if the Worker has waited long enough.
+   * Every append and read from a Worker comes here, and goes on to `Node.request` in `node.ts`. The caller's
+   * signal aborts if the client hangs up, or if the Worker has waited long enough.
    */
-  async #call(body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async #call(body: Uint8Array, caller: Pick<Request, "signal">): Promise<Uint8Array> {
     const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
     const arrivedAt = Date.now();
     const answer = await new Promise<Answer>((resolve) => {
       const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
       // Only a read can wait for long.
       if (request.kind === "query" || request.kind === "idle")
-        signal.addEventListener("abort", () => this.#run(cancel));
+        caller.signal.addEventListener("abort", () => this.#run(cancel));
     });
     const service = { node: this.ctx.id.name, durationMs: Date.now() - arrivedAt };
     const line = servedLine(request, answer, service);
@@ -391,5 +393,6 @@ async function exchange(
 ): Promise<Response> {
   const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
   const headers = inHeaders(body);
-  return headers === null ? new Response(body) : new Response(null, { headers });
+  // With the status 200, the caller's runtime would make a stream even for an empty body.
+  return headers === null ? new Response(body) : new Response(null, { status: 204, headers });
 }

@@ -19,9 +19,9 @@ export const packText = (text: string): Uint8Array => encoder.encode(text);
 export function unpack(bytes: Uint8Array): readonly unknown[] {
   const decoded = decode(bytes);
   if (!Array.isArray(decoded)) throw new CodecError("not a packed array");
-  const [format, ...fields]: readonly unknown[] = decoded;
+  const format: unknown = decoded.shift();
   if (toNatural(format) > newestFormat) throw new CodecError(`format ${String(format)} is not known`);
-  return fields;
+  return decoded;
 }
 
 function decode(bytes: Uint8Array): unknown {

@@ -124,6 +124,7 @@ class Waits<T> {
 
   /** Runs the waits that are over. All are removed first, because running one may add a new wait. */
   end(isOver: (wait: T) => boolean): void {
+    if (this.#waits.size === 0) return;
     const over = [...this.#waits].filter(isOver);
     for (const wait of over) this.#waits.delete(wait);
     for (const wait of over) wait.run();

@@ -2,8 +2,9 @@ import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
-/** The rows of one check in a quiet shard, and in the busiest. */
+/** The rows of one check in a quiet shard. */
 const rowsMin = 16;
+/** The most rows of one check, and of one second. Faster heartbeats make the checks smaller. */
 const rowsMax = 1_024;
 /** The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a thousandth of one written. */
 const rowsPerCommit = 8;
@@ -45,7 +46,8 @@ export class Scrubber implements BackgroundTask {
 
   #check(commitIndex: Index): void {
     const commits = commitIndex - (this.#last?.commitIndex ?? commitIndex);
-    const rows = Math.min(rowsMax, Math.max(rowsMin, rowsPerCommit * commits));
+    const seconds = Math.min(1, (everyHeartbeats * this.#deps.options.heartbeatMs) / 1_000);
+    const rows = Math.max(rowsMin, Math.min(Math.floor(rowsMax * seconds), rowsPerCommit * commits));
     const after = this.#start(commitIndex);
     const countMax = this.#hasSlept ? rowsAfterSleep : rows;
     const checked = this.#deps.storage.check(after, this.#passEnd, rows * bytesPerRow, countMax);

@@ -39,6 +39,8 @@ export interface NodeLink {
   readonly stub: DurableObjectStub;
   /** Sets the time limits. Without it, each call has a timer of its own. */
   readonly after?: After;
+  /** Lets a link that is kept for many calls use its abort signals again: see `inTime`. */
+  readonly spares?: AbortController[];
 }
 
 /** A link for messages and requests. The runtime must not repeat them: see decision 22. */
@@ -81,7 +83,7 @@ export async function sendMessages(
   messages: readonly Message[],
   timeoutMs: number,
 ): Promise<readonly Message[]> {
-  return post(link, paths.messages, initWith(encodeMessages(messages)), timeoutMs, decodeMessages);
+  return await post(link, paths.messages, initWith(encodeMessages(messages)), timeoutMs, decodeMessages);
 }
 
 /** Shared by all requests of this isolate. */
@@ -221,7 +223,7 @@ async function control<T>(
 }
 
 function post<T>(
-  { name, stub, after }: NodeLink,
+  { name, stub, after, spares }: NodeLink,
   path: string,
   init: RequestInit,
   timeoutMs: number,
@@ -236,7 +238,7 @@ function post<T>(
     const refusal = response.status === 400 ? "upgrade-in-progress" : null;
     throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
   };
-  return reach(`node ${name}`, timeoutMs, use, after);
+  return reach(`node ${name}`, timeoutMs, use, after, spares);
 }
 
 const origin = "https://node";

@@ -67,18 +67,22 @@ export class Deadlines {
 /**
  * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
  * `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
+ * `spares` holds the controllers of earlier calls that ended in time. Each serves one call at a time.
  */
 export async function inTime<T>(
   timeoutMs: number,
   use: (signal: AbortSignal) => Promise<T>,
   after: After = byTimer,
+  spares?: AbortController[],
 ): Promise<T> {
-  const controller = new AbortController();
+  const controller = spares?.pop() ?? new AbortController();
+  const { signal } = controller;
   const cancelTimer = after(timeoutMs, () => controller.abort());
   try {
-    return await use(controller.signal);
+    return await use(signal);
   } finally {
     cancelTimer();
+    if (spares && !signal.aborted) spares.push(controller);
   }
 }
 
@@ -176,12 +180,10 @@ export class Clocks {
 }
 
 /** The result of `promise`, or throws `late()` after `timeoutMs`. */
-export async function within<T>(timeoutMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
-  const { promise: timeout, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(late()), Math.max(0, timeoutMs));
-  try {
-    return await Promise.race([promise, timeout]);
-  } finally {
-    clearTimeout(timer);
-  }
+export function within<T>(timeoutMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancelTimer = byTimer(Math.max(0, timeoutMs), () => reject(late()));
+    promise.then(cancelTimer, cancelTimer);
+    promise.then(resolve, reject);
+  });
 }

@@ -56,9 +56,10 @@ export async function reach<T>(
   timeoutMs: number,
   use: (signal: AbortSignal) => Promise<T>,
   after?: After,
+  spares?: AbortController[],
 ): Promise<T> {
   try {
-    return await inTime(timeoutMs, use, after);
+    return await inTime(timeoutMs, use, after, spares);
   } catch (error) {
     if (String(error).includes(noSqlite)) throw new NoSqliteError(noSqlite);
     throw toTransportError(error, callee);

@@ -1,17 +1,12 @@
-import type { Context, Hono, MiddlewareHandler } from "hono";
+import type { Context, Hono } from "hono";
 import { getPath } from "hono/utils/url";
-import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { Problem, problemResponse } from "../../protocol/http/problem.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
-import { hideQueryToken } from "../auth/credential.ts";
-import { settleAccount } from "../http/account.ts";
-import { Admission } from "../http/admission.ts";
-import { finishBody } from "../http/body.ts";
-import { crossOrigin, methodsAt, nativeCors } from "../http/cross-origin.ts";
-import { ApiRouter, isStreamPath, LazyApp, routesIn } from "../http/lazy-app.ts";
-import { guardSiteLogin, refuseForeignPages } from "../http/origins.ts";
+import { methodsAt } from "../http/cross-origin.ts";
+import { ApiRouter, LazyApp, routesIn } from "../http/lazy-app.ts";
+import { aroundRoutes, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
-import { logRequests } from "../http/request-log.ts";
 
 const log = "/v1/logs/{log}";
 const handler = "/v1/handlers/{handler}";
@@ -87,32 +82,12 @@ const modules = [
 /** The routes of the native HTTP API that the client uses. `createWholeApp` adds all others. */
 export function createApp(api: Api): LazyApp {
   const app = new LazyApp({ getPath: pathBelowMount, router: new ApiRouter() });
-  const nativeRules = crossOrigin(app, nativeCors);
-  const { admit } = new Admission(api);
-  const shared: MiddlewareHandler<AppEnv> = (c, next) => {
-    c.set("admit", admit);
-    // The Durable Streams API has CORS rules of its own.
-    return isStreamPath(c.req.path) ? next() : nativeRules(c, next);
-  };
-  app.use(logRequests, uncached, finishBody, hideQueryToken, shared, refuseForeignPages, guardSiteLogin);
-  app.use(settleAccount);
+  app.use(aroundRoutes(app, api));
   for (const addTo of modules) addTo(app, api);
   app.notFound((c) => problemResponse(notFound(app, c), prefixOf(c.env)));
   app.onError(onError);
   return app;
 }
-
-function onError(error: unknown, c: Context<AppEnv>): Response {
-  return problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env));
-}
-
-/** Keeps an answer out of caches, unless it has a rule of its own. Cloudflare would keep an answer without a rule for two hours. */
-const uncached: MiddlewareHandler = async (c, next) => {
-  await next();
-  const { status, headers } = c.res;
-  // The answer that opens a WebSocket must not be changed.
-  if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
-};
 
 /** The path that decides the route: without the part that leads to this app. */
 function pathBelowMount(request: Request, options?: { readonly env?: object }): string {

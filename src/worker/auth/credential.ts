@@ -1,4 +1,4 @@
-import type { Context, MiddlewareHandler } from "hono";
+import type { Context } from "hono";
 import { decodeBase64Url } from "hono/utils/encode";
 import { invalidParameter, invalidRequest } from "../../protocol/http/validation.ts";
 import type { AppEnv } from "../http/request-context.ts";
@@ -75,13 +75,12 @@ function queryTokens(c: Context): readonly string[] {
 }
 
 /** Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3). */
-export const hideQueryToken: MiddlewareHandler<AppEnv> = async (c, next) => {
-  await next();
+export function hideQueryToken(c: Context): void {
   // The answer that opens a WebSocket must not be changed.
-  if (c.res.status === 101 || queryTokens(c).length === 0) return;
+  if (queryTokens(c).length === 0 || c.res.status === 101) return;
   c.header("Cache-Control", "no-store");
   c.header("Referrer-Policy", "no-referrer");
-};
+}
 
 /** Whether a client asks for a WebSocket (RFC 6455 §4.2.1). */
 export function isUpgrade(c: Context): boolean {

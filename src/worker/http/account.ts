@@ -2,7 +2,7 @@
  * The account of one request. Whatever it holds counts against its sender: a body or a page in its `WorkingSet`, and then the
  * answer in `UnreadBytes`. `test/accounting` checks that for every route.
  */
-import type { MiddlewareHandler } from "hono";
+import type { Context } from "hono";
 import { Problem } from "../../protocol/http/problem.ts";
 
 /** A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an answer. */
@@ -78,21 +78,19 @@ export const workingSets = new WeakMap<Request, WorkingSet>();
 const paid = new WeakSet<Request>();
 
 /**
- * Clears the working set when the handler is done, and charges for JSON that it has read, such as a list. The answer to a write is
- * never refused: a refusal says that nothing has happened.
+ * Charges a tenant for JSON that its handler has read, such as a list. The answer to a write is never
+ * refused: a refusal says that nothing has happened.
  */
-export const settleAccount: MiddlewareHandler = async (c, next) => {
-  await next();
+export async function settleAccount(c: Context): Promise<void> {
   const { raw } = c.req;
-  workingSets.get(raw)?.clear();
-  if (raw.method !== "GET" || !accounts.has(raw) || paid.has(raw)) return;
+  if (raw.method !== "GET" || paid.has(raw)) return;
   const { res } = c;
   if (res.status !== 200 || !res.headers.get("Content-Type")?.startsWith("application/json")) return;
   const bytes = new Uint8Array(await res.arrayBuffer());
   // Otherwise Hono would copy the headers to the problem that `paidBody` may throw.
   c.res = undefined;
   c.res = new Response(paidBody(raw, bytes), res);
-};
+}
 
 /** The problem of a tenant that gets no permit. */
 export function overMemoryQuota(): Problem {

@@ -88,7 +88,7 @@ export function route<
     routes.on(endpoint.method, endpoint.path, async (c) => {
       const grant = await grantOf(c, allows);
       const asked = (query ? validated(query, "query", queryOf(c)) : {}) as { readonly timeout_ms?: number };
-      return handle({
+      return await handle({
         c,
         api,
         grant,

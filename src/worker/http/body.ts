@@ -1,4 +1,3 @@
-import type { MiddlewareHandler } from "hono";
 import { concat } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
 import { Problem } from "../../protocol/http/problem.ts";
@@ -105,10 +104,7 @@ const unwantedBytesMax = 16_777_216;
  * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
  * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
  */
-async function dropRestOf(request: Request): Promise<void> {
-  // No read has a body. To wait for one would only keep the answer in memory.
-  if (request.method === "GET" || request.method === "HEAD") return;
-  if (request.bodyUsed && isReadAtOnce(request)) return;
+export async function dropRestOf(request: Request): Promise<void> {
   if (Number(request.headers.get("Content-Length")) > unwantedBytesMax) return;
   const { body } = request;
   if (body === null || body.locked) return;
@@ -117,8 +113,10 @@ async function dropRestOf(request: Request): Promise<void> {
   await inTime(dropped).catch(() => undefined);
 }
 
-/** Calls `dropRestOf` after the route. */
-export const finishBody: MiddlewareHandler = async (c, next) => {
-  await next();
-  await dropRestOf(c.req.raw);
-};
+/** Whether `dropRestOf` may have something to do. */
+export function hasUnreadBody(request: Request): boolean {
+  const { method } = request;
+  // No read has a body. To wait for one would only keep the answer in memory.
+  if (method === "GET" || method === "HEAD") return false;
+  return !(request.bodyUsed && isReadAtOnce(request));
+}

@@ -52,11 +52,11 @@ export class LazyApp extends Hono<AppEnv> {
     for (const route of served) {
       const [method = "", path = ""] = route.split(" ");
       let handler: Handler<AppEnv> | undefined;
-      const serve: Handler<AppEnv> = async (c, next) => {
-        handler ??= (await routes()).at(method, path);
+      const loadAndServe: Handler<AppEnv> = async (c, next) => {
+        handler = (await routes()).at(method, path);
         return handler(c, next);
       };
-      this.on(method, routingPath(path), serve);
+      this.on(method, routingPath(path), (c, next) => (handler ?? loadAndServe)(c, next));
     }
   }
 

@@ -1,4 +1,4 @@
-import type { Context, MiddlewareHandler, Next } from "hono";
+import type { Context } from "hono";
 import { includesOrigin, isLoopback, isOrigin, originsOf } from "../../protocol/http/origins.ts";
 import { Problem } from "../../protocol/http/problem.ts";
 import { isOpen } from "../../protocol/platform/env.ts";
@@ -11,8 +11,8 @@ import type { AppEnv } from "./request-context.ts";
  * too: a page can point its own host name at this machine (DNS rebinding), and then has the same origin. A
  * preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
-export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => {
-  if (!isOpen(c.env)) return next();
+export function refuseForeignPages(c: Context<AppEnv>): void {
+  if (!isOpen(c.env)) return;
   const allowed = originsOf(c.env);
   const { method, url } = c.req;
   const page = c.req.header("Origin");
@@ -27,9 +27,7 @@ export const refuseForeignPages: MiddlewareHandler<AppEnv> = async (c, next) => 
           : `is for this machine alone. Serve the page from http://localhost, or`,
       );
   }
-  await next();
-  sandbox(c);
-};
+}
 
 function refused(what: string): Problem {
   return new Problem(
@@ -53,26 +51,36 @@ export function withoutForeignCookie(request: Request): Request {
 
 /**
  * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
- * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Only `authorize`
- * knows who may see an answer, so a cache may keep an answer only for one caller, and must revalidate it each
- * time. Other sites can't show or run the contents of a log. Throws the problem `origin-refused`.
+ * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Throws the
+ * problem `origin-refused`.
  */
-export const guardSiteLogin: MiddlewareHandler<AppEnv> = (c, next) =>
-  c.env.mount?.authorize === undefined ? next() : guarded(c, next);
-
-async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
+export function guardSiteLogin(c: Context<AppEnv>): void {
+  if (c.env.mount?.authorize === undefined) return;
   const own = new URL(c.req.url).origin;
   const origin = c.req.header("Origin") ?? own;
   if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
     const detail = `The page is of ${origin}, which is neither this site nor one of its TIMBERLINE_CORS_ORIGINS.`;
     throw new Problem("origin-refused", detail);
   }
-  await next();
+}
+
+/** Adds the headers that an answer needs if its caller needed no token. */
+export function protectAnswer(c: Context<AppEnv>): void {
+  if (c.env.mount?.authorize !== undefined) keepPrivate(c);
+  else if (isOpen(c.env)) sandbox(c);
+}
+
+/**
+ * Only `authorize` knows who may see an answer, so a cache may keep an answer only for one caller, and must
+ * revalidate it each time. Other sites can't show or run the contents of a log.
+ */
+function keepPrivate(c: Context): void {
   // The answer that opens a WebSocket must not be changed.
   if (c.res.status === 101) return;
   const kept = c.res.headers.get("Cache-Control") ?? "no-store";
   c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");
-  c.header("Cross-Origin-Resource-Policy", "same-origin");
+  // `c.header` has copied the answer. One copy is enough.
+  c.res.headers.set("Cross-Origin-Resource-Policy", "same-origin");
   sandbox(c);
 }
 

@@ -8,9 +8,10 @@ import { ACCESS_TOKEN } from "../auth/credential.ts";
 /** The headers that a schema describes. Throws the problem `invalid-request`. */
 export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): z.output<T> {
   const given: Record<string, string> = {};
+  const { headers } = c.req.raw;
   for (const name of Object.keys(schema.shape)) {
-    const value = c.req.header(name);
-    if (value !== undefined) given[name] = value;
+    const value = headers.get(name);
+    if (value !== null) given[name] = value;
   }
   return validated(schema, "header", given);
 }

@@ -1,0 +1,68 @@
+import type { Context, Hono, MiddlewareHandler, Next } from "hono";
+import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { prefixOf } from "../../protocol/platform/env.ts";
+import type { Api } from "../../routing/context.ts";
+import { hideQueryToken } from "../auth/credential.ts";
+import { accounts, settleAccount, workingSets } from "./account.ts";
+import { Admission } from "./admission.ts";
+import { dropRestOf, hasUnreadBody } from "./body.ts";
+import { crossOrigin, nativeCors } from "./cross-origin.ts";
+import { isStreamPath } from "./lazy-app.ts";
+import { guardSiteLogin, protectAnswer, refuseForeignPages } from "./origins.ts";
+import type { AppEnv } from "./request-context.ts";
+import { logRequests } from "./request-log.ts";
+
+/**
+ * What happens before and after each route of both APIs. It is one middleware, because Hono makes several
+ * promises for each layer, even for one that has nothing to do.
+ */
+export function aroundRoutes(app: Hono<AppEnv>, api: Api): MiddlewareHandler<AppEnv> {
+  const nativeRules = crossOrigin(app, nativeCors);
+  const { admit } = new Admission(api);
+  const serve = async (c: Context<AppEnv>, next: Next): Promise<void> => {
+    const { path, raw } = c.req;
+    const route = (): Promise<void> => guarded(c, next);
+    c.set("admit", admit);
+    try {
+      // The Durable Streams API has CORS rules of its own.
+      const preflight = await (isStreamPath(path) ? route() : nativeRules(c, route));
+      if (preflight) c.res = preflight;
+    } catch (error) {
+      fail(c, error);
+    }
+    hideQueryToken(c);
+    keepOutOfCaches(c.res);
+    if (hasUnreadBody(raw)) await dropRestOf(raw);
+  };
+  return (c, next) => logRequests(c, () => serve(c, next));
+}
+
+/** Runs the route, unless its origin is refused. A problem becomes the answer here, so CORS applies to it. */
+async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
+  try {
+    refuseForeignPages(c);
+    guardSiteLogin(c);
+    await next();
+    workingSets.get(c.req.raw)?.clear();
+    if (accounts.has(c.req.raw)) await settleAccount(c);
+  } catch (error) {
+    fail(c, error);
+  }
+  protectAnswer(c);
+}
+
+export function onError(error: unknown, c: Context<AppEnv>): Response {
+  return problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env));
+}
+
+/** Does what Hono does when a route throws. */
+function fail(c: Context<AppEnv>, error: unknown): void {
+  if (error instanceof Error) c.error = error;
+  c.res = onError(error, c);
+}
+
+/** Cloudflare would keep an answer without a rule of its own for two hours. */
+function keepOutOfCaches({ status, headers }: Response): void {
+  // The answer that opens a WebSocket must not be changed.
+  if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
+}
