@@ -8,7 +8,14 @@ import { measuredText, type WithConditions } from "./conditions.ts";
 import { invoiceTimes, longestInvoiceWait } from "./handlers.ts";
 import type { Figures } from "./parts.ts";
 import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
-import { type Comparison, goals, rateTitles, resultIn } from "./workloads.ts";
+import {
+  type Comparison,
+  peerTitles,
+  peerWorkloads,
+  rateTitles,
+  resultIn,
+  timedWorkloads,
+} from "./workloads.ts";
 
 /** The paragraphs between `<!-- figures: NAME -->` and `<!-- /figures -->`. A mark without a name gets `readme`. */
 export const blocks: Readonly<Record<string, (figures: Figures) => readonly string[]>> = {
@@ -23,6 +30,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   pauses,
   throughput,
   processor,
+  peers,
   handlers,
   "handler-cost": handlerCost,
   memory,
@@ -104,14 +112,24 @@ function throughput({ throughput: part }: Figures): readonly string[] {
   return [table(head, rows), comparedText(part)];
 }
 
+const ratioText = (result: Result | undefined): string =>
+  result?.ratios ? `${result.ratios.processorUs.toFixed(1)} ×` : "–";
+
 function processor({ processor: part }: Figures): readonly string[] {
-  const rows = Array.from(goals, ([workload, goal]) => [
+  const rows = timedWorkloads.map((workload) => [
     `\`${workload}\``,
     yardstickOf(workload)?.contender ?? "–",
-    `${goal} ×`,
-    `${resultIn(part, workload)?.ratios?.processorUs.toFixed(1) ?? "–"} ×`,
+    ratioText(resultIn(part, workload)),
   ]);
-  return [table(["workload", "yardstick", "goal", "measured"], rows), comparedText(part)];
+  return [table(["workload", "yardstick", "processor time"], rows), comparedText(part)];
+}
+
+function peers({ peers: part }: Figures): readonly string[] {
+  const rows = Array.from(peerTitles, ([name, title]) => [
+    title,
+    ...peerWorkloads.map((workload) => ratioText(resultIn(part, workload, name))),
+  ]);
+  return [table(["appends of 100 bytes", "1 connection", "64 connections"], rows), comparedText(part)];
 }
 
 function handlers({ handlers: part, idle }: Figures): readonly string[] {

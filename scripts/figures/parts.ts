@@ -8,7 +8,7 @@ import { resultsOf } from "../bench/results.ts";
 import type { WithConditions } from "./conditions.ts";
 import { measureHandlers } from "./handlers.ts";
 import { measureRegions } from "./regions.ts";
-import { type Comparison, goals, rateTitles } from "./workloads.ts";
+import { type Comparison, peerTitles, peerWorkloads, rateTitles, timedWorkloads } from "./workloads.ts";
 
 /** What `npm run figures` measures. Each part gives an object that is saved as JSON, and `blocks.ts` makes text of it. */
 export const parts = {
@@ -17,7 +17,13 @@ export const parts = {
   sixteen: () => measureRegions(setups.sixteen),
   throughput: (rounds: number) =>
     compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
-  processor: (rounds: number) => compared(withYardsticks([...goals.keys()]), "in memory", rounds),
+  processor: (rounds: number) => compared(withYardsticks(timedWorkloads), "in memory", rounds),
+  peers: (rounds: number) =>
+    compared(
+      { contenders: ["skeleton", ...peerTitles.keys()], workloads: peerWorkloads },
+      "in memory",
+      rounds,
+    ),
   handlers: measureHandlers,
   idle: async () => (await measureIdleLogs(false))[0],
   memory: async () => ({ samples: await measureMemory() }),

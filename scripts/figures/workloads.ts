@@ -12,17 +12,27 @@ export const rateTitles: ReadonlyMap<WorkloadName, string> = new Map([
   ["read-json", "reading pages of 1,000 records as JSON"],
 ]);
 
-/** The processor time that a workload should take at most, against its yardstick. */
-export const goals: ReadonlyMap<WorkloadName, number> = new Map([
-  ["append-1", 1.25],
-  ["append-64", 1.3],
-  ["batch-1000-json", 1.5],
-  ["session-1000", 1.5],
-  ["get-local", 1.3],
-  ["get-linearizable", 2.5],
-  ["read-json", 1.4],
-  ["read-framed", 1],
+/** The workloads whose processor time is measured against a yardstick. */
+export const timedWorkloads: readonly WorkloadName[] = [
+  "append-1",
+  "append-64",
+  "batch-1000-json",
+  "session-1000",
+  "get-local",
+  "get-linearizable",
+  "read-json",
+  "read-framed",
+];
+
+/** The systems whose appends are compared. */
+export const peerTitles: ReadonlyMap<ContenderName, string> = new Map([
+  ["timberline", "Timberline, 3 nodes"],
+  ["durable-streams", "Durable Streams reference server, 1 copy"],
+  ["etcd", "etcd, 3 members"],
+  ["nats", "NATS JetStream, 3 copies"],
 ]);
+
+export const peerWorkloads: readonly WorkloadName[] = ["append-1", "append-64"];
 
 export interface Comparison {
   readonly storage: "on disk" | "in memory";

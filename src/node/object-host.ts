@@ -104,7 +104,7 @@ export class ObjectHost implements Host {
   }
 
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {
-    const link = linkTo(this.#deps.nodes, to, this.#deadlines.after);
+    const link = linkTo(this.#deps.nodes, to, { after: this.#deadlines.after });
     this.#ask(link, request, { timeoutMs, forwarded: false }, answer);
   }
 
@@ -164,7 +164,7 @@ export class ObjectHost implements Host {
   #linkTo(id: NodeId): NodeLink {
     const { nodes, node } = this.#deps;
     const region = node().configuration?.regions[id] ?? "";
-    return linkTo(nodes, { shard: this.#shard(), id, region }, this.#deadlines.after);
+    return linkTo(nodes, { shard: this.#shard(), id, region }, { after: this.#deadlines.after });
   }
 
   #shard(): string {

@@ -111,12 +111,13 @@ export class SilentNodes {
 
   /** `isLeaderless` is null if the answer does not show that. */
   answered(node: NodeAddress, isLeaderless: boolean | null): void {
-    this.#probeAt.delete(nameOf(node));
+    const name = nameOf(node);
+    this.#probeAt.delete(name);
     this.#probeAt.delete(node.region);
-    this.#failed.delete(nameOf(node));
+    this.#failed.delete(name);
     if (isLeaderless === null) return;
-    if (isLeaderless) this.#leaderless.add(nameOf(node));
-    else this.#leaderless.delete(nameOf(node));
+    if (isLeaderless) this.#leaderless.add(name);
+    else this.#leaderless.delete(name);
   }
 
   /** A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
@@ -156,13 +157,10 @@ export class SilentNodes {
   }
 
   #livenessOf(node: NodeAddress): Liveness {
+    const known = this.#liveness.get(nameOf(node));
+    if (known !== undefined) return known;
     const never = Number.NEGATIVE_INFINITY;
-    const liveness = this.#liveness.get(nameOf(node)) ?? {
-      servedAt: never,
-      usualMs: 0,
-      probedAt: never,
-      confirmedAt: never,
-    };
+    const liveness = { servedAt: never, usualMs: 0, probedAt: never, confirmedAt: never };
     this.#liveness.set(nameOf(node), liveness);
     return liveness;
   }

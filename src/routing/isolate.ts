@@ -27,11 +27,10 @@ import type { Nodes, World } from "./world.ts";
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
-    ask: (address, request, { mayForward, slow, ...options }) =>
-      askNode(linkTo(namespace, address, slow && reportingSlow(slow)), request, {
-        ...options,
-        forwarded: !mayForward,
-      }),
+    ask(address, request, { mayForward, slow, timeoutMs, knownIndex, endsWithRequest }) {
+      const link = linkTo(namespace, address, { after: slow && reportingSlow(slow), endsWithRequest });
+      return askNode(link, request, { timeoutMs, knownIndex, forwarded: !mayForward });
+    },
     async status(address) {
       const status = await nodeStatus(namespace, address);
       if (status === null) await assertSameJurisdiction(env, address);
@@ -87,14 +86,14 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
  */
 function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
-  return async (address, request, { mayForward, slow, ...options }) => {
+  return async (address, request, { mayForward, slow, timeoutMs, knownIndex }) => {
     const name = `${address.shard}/${address.id}`;
     const link = links.get(name) ?? linkTo(namespace, address);
     const timed = { ...link, ...(slow && { after: reportingSlow(slow) }) };
     links.set(name, link);
     let isSound = false;
     try {
-      const reply = await askNode(timed, request, { ...options, forwarded: !mayForward });
+      const reply = await askNode(timed, request, { timeoutMs, knownIndex, forwarded: !mayForward });
       // A refusal by the platform comes as a failure, and breaks the link too.
       isSound = !isFailure(reply.answer);
       return reply;

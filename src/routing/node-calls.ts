@@ -58,7 +58,10 @@ export class NodeCalls {
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
-    const options = { timeoutMs, mayForward, slow, knownIndex: membership.configurationIndex(shard) };
+    const knownIndex = membership.configurationIndex(shard);
+    // Probes keep their signals: an outage causes many of them, and they must not pile up.
+    const endsWithRequest = request.kind === "command" && call.endsWithRequest;
+    const options = { timeoutMs, mayForward, slow, knownIndex, endsWithRequest };
     const suspects = silent.suspectsIn(this.present).filter((id) => id !== node.id);
     try {
       const { answer, members, shards } = await call.nodes.ask(

@@ -41,6 +41,8 @@ export interface Call {
   readonly graceMs?: number;
   /** Set if its command may have happened in another shard, before a split. */
   readonly mayHaveHappened?: true;
+  /** See `CallLimits`. */
+  readonly endsWithRequest?: boolean;
 }
 
 export interface AskOptions {
@@ -50,6 +52,8 @@ export interface AskOptions {
   /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
   readonly knownIndex: Index;
   readonly slow?: SlowCall | undefined;
+  /** See `CallLimits`. */
+  readonly endsWithRequest?: boolean | undefined;
 }
 
 /** The nodes of all shards, for the router. `isolate.ts` has the real ones. Every method throws `TransportError`. */

@@ -37,6 +37,30 @@ it("a call that hangs ends at its deadline, and leaves nothing in flight", async
   expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
 });
 
+it("a call without a signal fails at its deadline too", async () => {
+  const hanging = { ...linkTo(() => new Promise(() => {})), endsWithRequest: true };
+  const lost = { name: "TransportError", refusal: null, message: "node a/1 did not answer in time" };
+  await expect(sendMessages(hanging, [], 20)).rejects.toMatchObject(lost);
+});
+
+it("a call that hangs on a kept link aborts no other call, at that time or later", async () => {
+  let hangs = false;
+  let held: Promise<unknown> = Promise.resolve();
+  const peer = linkTo(async ({ signal }) => {
+    await (hangs ? new Promise((resolve) => signal.addEventListener("abort", resolve)) : held);
+    signal.throwIfAborted();
+    return new Response(new Uint8Array(encodeMessages([])));
+  });
+  const link = { ...peer, spares: [] };
+  await sendMessages(link, [], 60_000);
+  hangs = true;
+  held = sendMessages(link, [], 20).catch((error) => error);
+  hangs = false;
+  expect(await sendMessages(link, [], 60_000)).toEqual([]);
+  expect(await held).toBeInstanceOf(TransportError);
+  expect(await Promise.all([1, 2].map(() => sendMessages(link, [], 60_000)))).toEqual([[], []]);
+});
+
 it("messages to a peer use one stub until a call fails, so that calls get no deeper", async () => {
   const fetch = vi.fn(async () => new Response(new Uint8Array(encodeMessages([]))));
   const stubsTaken: string[] = [];

@@ -12,6 +12,10 @@ export function pack(fields: readonly unknown[], format = firstFormat): Uint8Arr
   return encoder.encode([format, ...fields]);
 }
 
+/** As `pack`, without the copy. The next encoding overwrites the bytes, so use them at once. */
+export const packShared: typeof pack = (fields, format = firstFormat) =>
+  encoder.encodeSharedRef([format, ...fields]);
+
 /** Encodes one text as `pack` would. */
 export const packText = (text: string): Uint8Array => encoder.encode(text);
 

@@ -65,7 +65,7 @@ export class ObjectCalls implements HandlerHost {
   async #invoke(invocation: Invocation, timeoutMs: number, mayRepeat: boolean): Promise<InvocationResult> {
     const { handler } = invocation;
     let hasBegun = false;
-    const use = async (signal: AbortSignal): Promise<InvocationResult> => {
+    const use = async (signal: AbortSignal | null): Promise<InvocationResult> => {
       const init = { method: "POST", body: encodeValue(invocation), signal };
       const response = await this.#runner(handler).fetch("https://runner/", init);
       hasBegun = true;
@@ -76,7 +76,7 @@ export class ObjectCalls implements HandlerHost {
       return () => cancels.map((cancel) => cancel());
     };
     try {
-      return await reach(`the runner of ${handler}`, timeoutMs, use, limits);
+      return await reach(`the runner of ${handler}`, timeoutMs, use, { after: limits });
     } catch (error) {
       if (hasBegun) return { kind: "lost" };
       this.#runners.delete(handler);

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.typedarrays" />
 
+import { packShared } from "../../core/log/packed.ts";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import type { Message } from "../../core/raft/messages.ts";
@@ -10,7 +11,7 @@ import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./reque
 import type { Failure, NodeAddress, Reply, Request } from "./requests.ts";
 import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
-import { nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
+import { type CallLimits, nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, ms. */
 const graceMs = 500;
@@ -33,19 +34,15 @@ export const paths = {
 } as const;
 
 /** A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays broken. */
-export interface NodeLink {
+export interface NodeLink extends CallLimits {
   /** The node's name, for errors. */
   readonly name: string;
   readonly stub: DurableObjectStub;
-  /** Sets the time limits. Without it, each call has a timer of its own. */
-  readonly after?: After;
-  /** Lets a link that is kept for many calls use its abort signals again: see `inTime`. */
-  readonly spares?: AbortController[];
 }
 
 /** A link for messages and requests. The runtime must not repeat them: see decision 22. */
-export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, after?: After): NodeLink {
-  return { ...openLink(nodes, address, { maxRetries: 0 }), ...(after && { after }) };
+export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, limits?: CallLimits): NodeLink {
+  return Object.assign(openLink(nodes, address, { maxRetries: 0 }), limits);
 }
 
 function openLink(
@@ -83,7 +80,13 @@ export async function sendMessages(
   messages: readonly Message[],
   timeoutMs: number,
 ): Promise<readonly Message[]> {
-  return await post(link, paths.messages, initWith(encodeMessages(messages)), timeoutMs, decodeMessages);
+  return await post(
+    link,
+    paths.messages,
+    initWith(encodeMessages(messages, packShared)),
+    timeoutMs,
+    decodeMessages,
+  );
 }
 
 /** Shared by all requests of this isolate. */
@@ -111,10 +114,10 @@ async function askOnce<R extends Request>(
   request: R,
   options: Omit<NodeCall, "request">,
 ): Promise<DatedReply<AnswerOf<R>> | Reply<Failure>> {
-  const body = encodeCall({ request, ...options });
+  const init = initWith(encodeCall({ request, ...options }, packShared));
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await post(link, paths.call, initWith(body), options.timeoutMs + graceMs, decode);
+    return await post(link, paths.call, init, options.timeoutMs + graceMs, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
@@ -197,7 +200,7 @@ export async function openSocket(
   const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
   const { name, stub } = openLink(nodes, address);
-  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), after);
+  return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), { after });
 }
 
 /** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */
@@ -223,13 +226,14 @@ async function control<T>(
 }
 
 function post<T>(
-  { name, stub, after, spares }: NodeLink,
+  link: NodeLink,
   path: string,
   init: RequestInit,
   timeoutMs: number,
   decode: (body: Uint8Array) => T,
 ): Promise<T> {
-  const use = async (signal: AbortSignal): Promise<T> => {
+  const { name, stub } = link;
+  const use = async (signal: AbortSignal | null): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
     const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
     const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
@@ -238,7 +242,7 @@ function post<T>(
     const refusal = response.status === 400 ? "upgrade-in-progress" : null;
     throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
   };
-  return reach(`node ${name}`, timeoutMs, use, after, spares);
+  return reach(`node ${name}`, timeoutMs, use, link);
 }
 
 const origin = "https://node";
@@ -261,10 +265,10 @@ export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | 
   return body.length > bytesMax ? null : { [header]: body.toBase64() };
 }
 
-/** How a call carries its body: in the headers if it is short. */
+/** How a call carries its body: in the headers if it is short. `body` may be overwritten afterwards. */
 function initWith(body: Uint8Array): RequestInit {
   const headers = inHeaders(body);
-  return headers === null ? { body } : { headers };
+  return headers === null ? { body: body.slice() } : { headers };
 }
 
 /** The body in a message's headers; null if it has none there. */

@@ -95,8 +95,8 @@ function codecAt(tag: number): Codec<Message> {
 }
 
 /** Messages as the body of one fetch. */
-export const encodeMessages = (messages: readonly Message[]): Uint8Array =>
-  pack(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
+export const encodeMessages = (messages: readonly Message[], packer = pack): Uint8Array =>
+  packer(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
 
 /**
  * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are ignored. The data of

@@ -25,7 +25,7 @@ export interface NodeCall {
 }
 
 /** Requests and answers travel as maps, so that a later version can add a field, which this version ignores. */
-export const encodeCall = (call: NodeCall): Uint8Array => pack([call]);
+export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packer([call]);
 
 /** Decodes what `encodeCall` gave. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {

@@ -64,25 +64,34 @@ export class Deadlines {
   }
 }
 
+/** The controller of a call that ended in time, and how many calls it has served. */
+export interface SpareController {
+  readonly controller: AbortController;
+  readonly uses: number;
+}
+
+/** Whatever the runtime attaches to a signal for each call can't pile up beyond this many calls. */
+const usesMax = 100;
+
 /**
  * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
  * `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
- * `spares` holds the controllers of earlier calls that ended in time. Each serves one call at a time.
+ * With `spares`, a controller serves many calls, one at a time.
  */
 export async function inTime<T>(
   timeoutMs: number,
   use: (signal: AbortSignal) => Promise<T>,
   after: After = byTimer,
-  spares?: AbortController[],
+  spares?: SpareController[],
 ): Promise<T> {
-  const controller = spares?.pop() ?? new AbortController();
+  const { controller, uses } = spares?.pop() ?? { controller: new AbortController(), uses: 0 };
   const { signal } = controller;
   const cancelTimer = after(timeoutMs, () => controller.abort());
   try {
     return await use(signal);
   } finally {
     cancelTimer();
-    if (spares && !signal.aborted) spares.push(controller);
+    if (spares && uses < usesMax && !signal.aborted) spares.push({ controller, uses: uses + 1 });
   }
 }
 
@@ -180,9 +189,14 @@ export class Clocks {
 }
 
 /** The result of `promise`, or throws `late()` after `timeoutMs`. */
-export function within<T>(timeoutMs: number, promise: Promise<T>, late: () => Error): Promise<T> {
+export function within<T>(
+  timeoutMs: number,
+  promise: Promise<T>,
+  late: () => Error,
+  after: After = byTimer,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancelTimer = byTimer(Math.max(0, timeoutMs), () => reject(late()));
+    const cancelTimer = after(Math.max(0, timeoutMs), () => reject(late()));
     promise.then(cancelTimer, cancelTimer);
     promise.then(resolve, reject);
   });

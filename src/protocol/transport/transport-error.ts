@@ -1,7 +1,7 @@
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
 import { NoSqliteError, noSqlite } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
-import { type After, inTime } from "./time.ts";
+import { type After, inTime, type SpareController, within } from "./time.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
   readonly refusal?: FailureReason | null;
@@ -47,6 +47,21 @@ interface StubError {
   readonly remote?: boolean;
 }
 
+/** How a call that hangs is ended. */
+export interface CallLimits {
+  /** Sets the time limits. Without it, each call has a timer of its own. */
+  readonly after?: After | undefined;
+  /** Lets a link that is kept for many calls use its abort signals again: see `inTime`. */
+  readonly spares?: SpareController[];
+  /**
+   * The call belongs to a request of the Worker that ends soon after the time limit. The runtime then cancels
+   * the call, so it needs no abort signal.
+   */
+  readonly endsWithRequest?: boolean | undefined;
+}
+
+const timedOut = (): Error => new DOMException("The time is over.", "AbortError");
+
 /**
  * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `NoSqliteError` if no
  * node can ever start. `callee`: such as "node main/1".
@@ -54,11 +69,11 @@ interface StubError {
 export async function reach<T>(
   callee: string,
   timeoutMs: number,
-  use: (signal: AbortSignal) => Promise<T>,
-  after?: After,
-  spares?: AbortController[],
+  use: (signal: AbortSignal | null) => Promise<T>,
+  { after, spares, endsWithRequest }: CallLimits = {},
 ): Promise<T> {
   try {
+    if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);
     return await inTime(timeoutMs, use, after, spares);
   } catch (error) {
     if (String(error).includes(noSqlite)) throw new NoSqliteError(noSqlite);

@@ -71,7 +71,7 @@ function decoded(text: string): string {
 }
 
 function queryTokens(c: Context): readonly string[] {
-  return c.req.queries(ACCESS_TOKEN) ?? [];
+  return c.req.url.includes("?") ? (c.req.queries(ACCESS_TOKEN) ?? []) : [];
 }
 
 /** Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3). */

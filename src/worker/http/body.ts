@@ -16,11 +16,12 @@ const smallChunksMax = 4_096;
  * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-request` (cut off).
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
-  const encoding = request.headers.get("Content-Encoding");
+  const { headers } = request;
+  const encoding = headers.get("Content-Encoding");
   if (encoding !== null && encoding.toLowerCase() !== "identity") {
     throw new Problem("unsupported-media-type", "Compressed bodies are not accepted.");
   }
-  const declared = request.headers.get("Content-Length");
+  const declared = headers.get("Content-Length");
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
   const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();

@@ -65,6 +65,16 @@ export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number)
   return { api, call, shard: await firstShardFor(api, call) };
 }
 
+/**
+ * Marks the context of a route that answers right after its one command: see `CallLimits`. The `client` of a
+ * Worker also runs in Durable Objects, where a call that hangs would keep the object billed. So this applies
+ * only to the runtime's own `ExecutionContext`, which no object has.
+ */
+export function endingWithRequest(c: Context, { api, call, shard }: RequestContext): RequestContext {
+  const endsWithRequest = executionOf(c)?.passThroughOnException !== undefined;
+  return { api, call: { ...call, endsWithRequest }, shard };
+}
+
 /** Where a request entered the platform; null if that is not known. */
 function locationOf(request: Request): GeoLocation | null {
   const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;

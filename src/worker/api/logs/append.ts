@@ -19,6 +19,7 @@ import { execute } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { binary, json, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
+import { endingWithRequest } from "../../http/request-context.ts";
 
 const appendQuery = queryWith({
   expected_seq: naturalParameter().optional().describe("Append only if this is the log's tail."),
@@ -105,13 +106,15 @@ export const appendRecords = route({
       fencingToken: query.fencing_token ?? null,
       closes: query.close === "true",
     };
-    const { contentType, ...batch } = await readBatch(c.req.raw.headers.get("Content-Type"), (bytesMax) =>
-      readBody(c.req.raw, bytesMax),
+    const { contentType, count, records } = await readBatch(
+      c.req.raw.headers.get("Content-Type"),
+      (bytesMax) => readBody(c.req.raw, bytesMax),
     );
     const isAdmin = allows(grant, "admin", name);
     const creation = creations[isAdmin ? query.create : "false"];
-    const command = appendCommand(name, batch, { ...conditions, ...creation, contentType });
+    const command = appendCommand(name, { count, records }, { ...conditions, ...creation, contentType });
     const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
-    return c.json(appendedJson(await execute(await context(), command, explain)));
+    const ctx = endingWithRequest(c, await context());
+    return c.json(appendedJson(await execute(ctx, command, explain)));
   },
 });
