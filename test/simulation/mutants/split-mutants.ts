@@ -156,7 +156,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/storage/sqlite-header.ts",
     original: 'checksumOf(row, row[length] as Header["state"]) === row[length + 1]',
     fault: "length > 0",
-    seed: 43,
+    seed: 107,
   },
   {
     name: "decay: nobody is replaced",
