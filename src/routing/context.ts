@@ -196,7 +196,7 @@ export function waitWithin({ ttlS }: Settings, waitMs: number): number {
  * How many times one request may renew a log. Each renewal is a write. Without this limit, one request for a log with a short
  * time to live could cause very many writes.
  */
-const renewalsMax = 8;
+export const renewalsMax = 8;
 
 /**
  * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that its reader has

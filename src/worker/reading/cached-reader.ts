@@ -6,7 +6,7 @@ import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
 import { within } from "../../protocol/transport/time.ts";
-import type { Api } from "../../routing/context.ts";
+import { type Api, renewalsMax } from "../../routing/context.ts";
 import { assertWithin } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { overMemoryQuota, workingSets } from "../http/account.ts";
@@ -23,6 +23,7 @@ import {
   requestOf,
 } from "./page-cache.ts";
 import { mayGrow, type Pages } from "./page-reader.ts";
+import { Renewals } from "./renewals.ts";
 
 type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> & {
   readonly timeout_ms: number;
@@ -37,6 +38,8 @@ const anonymous = {
   callsMax: 6,
   /** Each poll of a quiet log wakes its nodes. */
   emptyPollsMax: 2,
+  /** A renewal writes about half of the rows that such a request may cost. */
+  renewalsMax: 1,
   /** The wait of each poll, ms. It gives the longest window. */
   waitMs: 20_000,
 };
@@ -64,6 +67,7 @@ export class CachedReader implements Pages {
   readonly #api: Api;
   readonly #options: Options;
   readonly #subject: Pick<CacheKey, "cluster" | "log" | "tenant">;
+  readonly #renewals: Renewals;
   #calls = 0;
   #emptyPolls = 0;
   /** The log's first record, if a read has found earlier ones trimmed. */
@@ -74,20 +78,24 @@ export class CachedReader implements Pages {
     this.#api = api;
     this.#options = options;
     this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
+    this.#renewals = new Renewals(this.#subject.tenant === ANONYMOUS ? anonymous.renewalsMax : renewalsMax);
   }
 
   /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
   async page(from: PageStart, waitMs: number): Promise<FoundPage> {
     const { world } = this.#api;
     const { limit, max_bytes, allowMissing, until = Infinity } = this.#options;
-    const latest = world.now() + waitMs;
+    const now = world.now();
+    const latest = now + waitMs;
     // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if clocks differ.
     const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
     const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
     // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
     const key = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
-    const { page, index } = await this.#read({ ...key, allowMissing });
+    const isRenewed = this.#renewals.covers(now) || undefined;
+    const { page, index } = await this.#read({ ...key, allowMissing, isRenewed });
+    this.#renewals.note(page.state, now);
     // A reader that gets an empty page too early would ask for it again and again, until the cache drops it.
     const restMs = Math.min((endsAt ?? latest) - world.now(), freshS(page) * 1_000);
     if (restMs > 0 && from.at !== "snapshot" && mayGrow(page, until)) await world.sleep(restMs);
@@ -95,15 +103,17 @@ export class CachedReader implements Pages {
     return { page, index: this.#subject.tenant === ANONYMOUS ? 0 : index };
   }
 
-  /** Throws as `page`, and `too-many-requests` once the request has used up its calls. An event stream then ends. */
+  /** Throws as `page`, and `too-many-requests` once the calls or renewals are used up. A stream then ends. */
   async follow(seq: number, waitMs: number): Promise<Page> {
     const isAnonymous = this.#subject.tenant === ANONYMOUS;
     const isSpent = isAnonymous
       ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
       : this.#calls >= callsMax;
     if (isSpent) throw new Problem("too-many-requests", "The request can read no more pages.");
+    this.#renewals.assertLeft(this.#api.world.now());
     const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
-    if (isEmpty(page)) this.#emptyPolls += 1;
+    // After a renewal, the request can't afford to wake the nodes a second time.
+    if (isEmpty(page)) this.#emptyPolls += page.state.ttlS === null ? 1 : anonymous.emptyPollsMax;
     return page;
   }
 
@@ -115,7 +125,10 @@ export class CachedReader implements Pages {
     try {
       if (cache !== null) return await this.#readCached(cache, key);
       this.#calls += 1;
-      return await readUncached(key, this.#c, this.#api, openWatch, this.#options.timeout_ms);
+      return await readUncached(key, this.#c, this.#api, openWatch, {
+        timeout_ms: this.#options.timeout_ms,
+        isRenewedElsewhere: () => key.isRenewed === true,
+      });
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
@@ -137,6 +150,7 @@ export class CachedReader implements Pages {
         from: { at: "tail" },
         limit: 1,
         max_bytes: 1,
+        isRenewed: key.isRenewed,
       });
       const { page: present } = await this.#load(head);
       if (kept.incarnation !== head.incarnation) {

@@ -15,7 +15,7 @@ import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
 import { type AppEnv, callOf, executionOf } from "../http/request-context.ts";
-import { type OpenWatch, PageReader } from "./page-reader.ts";
+import { type OpenWatch, PageReader, type ReadOptions } from "./page-reader.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
 export const FRESH_S = 2;
@@ -36,6 +36,8 @@ export interface CacheKey {
   readonly max_bytes: number;
   /** See `PageQuery`. */
   readonly allowMissing?: true | undefined;
+  /** An earlier page of the same request has renewed the log's time to live. */
+  readonly isRenewed?: true | undefined;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
   /** Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is immutable under that key. */
@@ -96,7 +98,10 @@ export async function answerMiss(
     const c = new Context<AppEnv>(request, { env });
     c.set("tenant", key.tenant);
     if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
-    const { page, index, incarnation } = await readUncached(key, c, api, openWatch, TIMEOUT_MS);
+    // The reader of an immutable page reads the log's head next, and that renews the log.
+    const isRenewedElsewhere = (page: Page) => key.isRenewed ?? isFinal(key.from, page);
+    const terms = { timeout_ms: TIMEOUT_MS, isRenewedElsewhere };
+    const { page, index, incarnation } = await readUncached(key, c, api, openWatch, terms);
     const isImmutable = (key.incarnation ?? incarnation) === incarnation && isFinal(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
     const metadata: PageMetadata = { index, incarnation, isImmutable, bytes: body.length };
@@ -120,14 +125,14 @@ export async function readUncached(
   c: Context<AppEnv>,
   api: Api,
   openWatch: OpenWatch,
-  timeoutMs: number,
+  terms: Pick<ReadOptions, "timeout_ms" | "isRenewedElsewhere">,
 ): Promise<FoundPage & Pick<PageMetadata, "incarnation">> {
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = key;
   const onlyPublic = tenant === ANONYMOUS;
-  const call = callOf(c, world, timeoutMs);
+  const call = callOf(c, world, terms.timeout_ms);
   const shard = await firstShardFor(api, call);
-  const options = { ...key, ...newest, timeout_ms: timeoutMs, onlyPublic };
+  const options = { ...key, ...newest, ...terms, onlyPublic };
   const reader = new PageReader(c, { api, call, shard }, log, options, openWatch);
   const { page, index } = await reader.page(from, Math.max(0, endsAt - world.now()));
   const incarnation = `${reader.shard.name} ${page.log} ${page.state.changedAt.incarnation}`;

@@ -2,14 +2,22 @@ import type { Context } from "hono";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { Page, PageStart } from "../../protocol/transport/requests.ts";
-import { type Consistency, found, type RequestContext, renew, waitWithin } from "../../routing/context.ts";
+import {
+  type Consistency,
+  found,
+  type RequestContext,
+  renew,
+  renewalsMax,
+  waitWithin,
+} from "../../routing/context.ts";
 import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
 import { type AppEnv, callOf } from "../http/request-context.ts";
+import { Renewals } from "./renewals.ts";
 
 /** How all pages of one request are read. */
-interface ReadOptions extends Consistency {
+export interface ReadOptions extends Consistency {
   /** The most records of a page. */
   readonly limit: number;
   readonly max_bytes: number;
@@ -18,6 +26,8 @@ interface ReadOptions extends Consistency {
   /** See `PageQuery`. */
   readonly onlyPublic?: boolean;
   readonly allowMissing?: true | undefined;
+  /** Whether another read renews the log's time to live for this page. */
+  readonly isRenewedElsewhere?: (page: Page) => boolean;
 }
 
 /** Reads pages of one log: from the nodes, or through the cache. */
@@ -54,6 +64,7 @@ export class PageReader {
   #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
+  readonly #renewals = new Renewals(renewalsMax);
   readonly #openWatch: OpenWatch;
   /** If the last page reached the tail: the empty page that follows it. */
   #end: FoundPage | null = null;
@@ -93,9 +104,11 @@ export class PageReader {
 
   /**
    * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the caller must `close`
-   * the reader. Throws as `page`.
+   * the reader. Throws as `page`, and as `Renewals.assertLeft`.
    */
   async follow(seq: number, waitMs: number): Promise<Page> {
+    // A long read never waits, and must not end before its last record.
+    if (waitMs > 0) this.#renewals.assertLeft(this.#ctx.api.world.now());
     const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
     return (await this.#read({ at: "seq", seq }, waitMs, known)).page;
   }
@@ -119,7 +132,7 @@ export class PageReader {
     const call = callOf(this.#c, this.#ctx.api.world, timeout_ms);
     const first = known ?? (await this.#ask(call, from, 0, consistency));
     assertWithin(from, first.page, this.#log);
-    await renew(this.#context(call), this.#log, first.page.state, true);
+    await this.#renew(call, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire meanwhile.
     const ms = waitWithin(first.page.state, waitMs);
@@ -127,6 +140,14 @@ export class PageReader {
     // Records that came meanwhile may be trimmed already.
     assertWithin(from, second.page, this.#log);
     return second;
+  }
+
+  /** A page that renews nothing still asks the leader whether its log has expired. */
+  #renew(call: Call, page: Page): Promise<void> {
+    const now = this.#ctx.api.world.now();
+    const isCovered = this.#renewals.covers(now) || this.#options.isRenewedElsewhere?.(page);
+    this.#renewals.note(page.state, now);
+    return renew(this.#context(call), this.#log, page.state, !isCovered);
   }
 
   /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */

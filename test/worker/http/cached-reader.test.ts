@@ -468,6 +468,20 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     },
   );
 
+  test.each([
+    { path: "logs/brief/records?from=0", token: {}, renewals: 1 },
+    { path: "stream/brief?offset=-1&live=sse", token: {}, renewals: 1 },
+    { path: "logs/brief/records?from=0&consistency=cached", token: admin, renewals: 8 },
+    { path: "stream/brief?offset=-1&live=sse", token: admin, renewals: 8 },
+  ])("is renewed $renewals times by a slow reader of $path", async ({ path, token, renewals }) => {
+    await put("brief", { public: true, ttl_s: 3 });
+    for (let page = 0; page < 12; page += 1) await append("brief", "x".repeat(530_000));
+    const { body } = await api.request("GET", `/v1/${path}`, { headers: { ...token, ...events } });
+    for await (const _ of body ?? []) pass(1);
+    const commands = api.nodes.asked.flatMap(({ request }) => ("command" in request ? request.command : []));
+    expect(commands.filter((command) => command.kind === "renew" && command.touch)).toHaveLength(renewals);
+  });
+
   test("allows nothing else without a token", async () => {
     const reads = ["consistency=linearizable", "consistency=local", "min_index=1", "limit=10001"];
     const paths = [...reads.map((query) => `/records?${query}`), "", "/export", "/consumers", "/snapshot"];

@@ -92,6 +92,7 @@ describe("a long poll", () => {
     for (let at = 0; at < 12; at++) {
       api.meanwhile.push(async () => {
         api.nodes.clock += 2_000;
+        api.now += 2_000;
       });
     }
     expect(await api.get("a", from(1, longPoll))).toMatchObject({ status: 204 });

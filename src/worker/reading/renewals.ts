@@ -1,0 +1,41 @@
+import type { Settings } from "../../core/log/settings.ts";
+import { Problem } from "../../protocol/http/problem.ts";
+
+/**
+ * For this share of a time to live, a renewal covers the later pages of its request. A page waits for at most
+ * half of that time, so the reader has a quarter left to ask again.
+ */
+const coveredShare = 0.25;
+
+/**
+ * Decides which pages of one request renew their log's time to live. A renewal is a replicated write. If each
+ * page renewed, a reader that takes its pages slowly could make one request write hundreds of rows.
+ */
+export class Renewals {
+  #left: number;
+  /** When the last renewal began, ms since the epoch, and how long it covers new pages. */
+  #last = { at: 0, ms: 0 };
+
+  constructor(max: number) {
+    this.#left = max;
+  }
+
+  /** Whether a page that begins at `now` needs no renewal of its own. */
+  covers(now: number): boolean {
+    // A clock that jumps back must not hold up the renewals until the log has expired.
+    return Math.abs(now - this.#last.at) < this.#last.ms;
+  }
+
+  /** Notes a page that began at `at`. Unless it was covered, it has renewed the log. */
+  note({ ttlS }: Settings, at: number): void {
+    if (ttlS === null || this.covers(at)) return;
+    this.#left -= 1;
+    this.#last = { at, ms: ttlS * 1_000 * coveredShare };
+  }
+
+  /** Throws `too-many-requests` if the next page needs a renewal and none is left. An event stream then ends. */
+  assertLeft(now: number): void {
+    if (this.#left <= 0 && !this.covers(now))
+      throw new Problem("too-many-requests", "The request has used up its renewals of the log.");
+  }
+}
