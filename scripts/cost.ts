@@ -1,24 +1,29 @@
-import { type Load, workOf } from "../src/tools/cli/cost.ts";
+import { isRegion } from "../src/protocol/platform/regions.ts";
+import { workOf } from "../src/tools/cli/cost.ts";
+import type { Load } from "../src/tools/cli/cost-rows.ts";
 import { countWork } from "./cost/count.ts";
-import { compare, monthOf, tellMonth } from "./cost/month.ts";
+import { compare, nodesIn, TOLERANCE, tellMonth } from "./cost/month.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
-/** How far the model may be from what the nodes count. */
-const TOLERANCE = 0.2;
-
+const flag = { type: "boolean" } as const;
 const text = { type: "string" } as const;
 
 const USAGE = `Usage: npm run cost -- [options]
 
 Prices a month of a steady load, by a model of what the nodes do and Cloudflare's prices (docs/explanation/cost.md).
 
-  --appends-per-s N      Appends of one record, at equal distances (default 1)
-  --record-bytes N       The size of a record (default 100)
-  --readers N            Clients that follow the log over WebSockets (default 0)
-  --regions A,B,…        Where the nodes are (default wnam,enam,weur)
-  --round-trip-ms N      Between two of them (default 70)
-  --near-follower        The writers are nearer to a follower than to the leader. --check ignores this
-  --check SECONDS        Puts the load on a local cluster for so long, and compares the model with what its nodes count.
+  --appends-per-s N      Appends at equal intervals (default 1)
+  --record-bytes N       The size of the records of one append (default 100)
+  --logs N               The logs that take turns (default 1)
+  --new-producers        Each append has an id, or comes from a new isolate
+  --handlers N           The handlers that get each record (default 0)
+  --emit                 Each handler emits a record of the same size, to a log without retention
+  --retention-days N     The logs keep their records this long, and are that old already
+  --readers N            Clients that follow a log over WebSockets (default 0)
+  --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
+  --near-follower        The writers are nearer to a follower than to the leader
+  --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
+                         bill. With retention, take a multiple of 10.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
   --help                 Show this`;
 
@@ -29,32 +34,38 @@ await runProgram(USAGE, async () => {
       "record-bytes": { ...text, default: "100" },
       readers: { ...text, default: "0" },
       regions: { ...text, default: "wnam,enam,weur" },
-      "round-trip-ms": { ...text, default: "70" },
-      "near-follower": { type: "boolean" },
+      logs: { ...text, default: "1" },
+      "new-producers": flag,
+      handlers: { ...text, default: "0" },
+      emit: flag,
+      "retention-days": text,
+      "near-follower": flag,
       check: text,
     },
   });
   const regions = values.regions.split(",");
+  if (!regions.every(isRegion)) throw new UsageError(`--regions has an unknown region: ${values.regions}`);
   const bytes = integerOption("record-bytes", values["record-bytes"], 1, 1_000_000);
-  const load = {
+  const days = values["retention-days"];
+  const keptDays = days === undefined ? null : integerOption("retention-days", days, 1, 3_650);
+  const load: Load = {
+    ...nodesIn(regions),
     appendsPerS: rate(values["appends-per-s"]),
     readers: integerOption("readers", values.readers, 0, 1_000),
-    nodes: regions.length,
-    roundTripMs: integerOption("round-trip-ms", values["round-trip-ms"], 0, 1_000),
+    logs: integerOption("logs", values.logs, 1, 1_000_000),
+    hasNewProducers: values["new-producers"],
+    handlers: integerOption("handlers", values.handlers, 0, 16),
+    emits: values.emit,
+    hasRetention: keptDays !== null,
+    isNearFollower: values["near-follower"],
   };
-  if (values.check === undefined) {
-    console.log(
-      tellMonth(monthOf(workOf({ ...load, isNearFollower: values["near-follower"] })), { ...load, bytes }),
-    );
-  } else {
-    await check(load, bytes, integerOption("check", values.check, 1, 3_600));
-  }
+  if (load.emits && load.handlers === 0) throw new UsageError("--emit needs --handlers");
+  if (values.check === undefined) console.log(tellMonth(load, { bytes, keptDays }));
+  else await check(load, regions, integerOption("check", values.check, 1, 3_600));
 });
 
-/** All nodes of a local cluster are in one place. */
-async function check(load: Load, recordBytes: number, seconds: number): Promise<void> {
-  const model = workOf({ ...load, roundTripMs: 1 });
-  const { text, off } = compare(model, await countWork(load, recordBytes, seconds));
+async function check(load: Load, regions: readonly string[], seconds: number): Promise<void> {
+  const { text, off } = compare(workOf(load), await countWork(load, regions, seconds), load);
   console.log(text);
   const told = `The model is ${(off * 100).toFixed(1)} % off`;
   if (Math.abs(off) > TOLERANCE) throw new Error(told);

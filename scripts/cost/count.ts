@@ -1,71 +1,82 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
-import { Timberline } from "../../src/client/index.ts";
-import { ELECTION_TIMEOUT_MS } from "../../src/protocol/transport/time.ts";
-import type { Load, Work } from "../../src/tools/cli/cost.ts";
-import { withCluster } from "../../src/tools/local/cluster.ts";
+/** What the strict runtime bills for a steady load, with distant regions and the settings of production. */
+import { randomUUID } from "node:crypto";
+import { fileURLToPath } from "node:url";
+import type { Work } from "../../src/tools/cli/cost.ts";
+import type { Load } from "../../src/tools/cli/cost-rows.ts";
+import { steadily } from "../../src/tools/cli/measure.ts";
+import { Platform } from "../../src/tools/local/requests.ts";
+import { Client } from "../bench/regions/client.ts";
+import { type DistantCluster, withDistantCluster } from "../bench/regions/cluster.ts";
 
-/** As in wrangler.toml. All else has the values of production in a local cluster too. */
-const vars = { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" };
+const entryPoint = fileURLToPath(new URL("../bench/worker/handlers.ts", import.meta.url));
 
-/** Twice the election timeout: by then, alarms from the start of the cluster have fired. */
-const SETTLE_MS = 2 * Number(ELECTION_TIMEOUT_MS);
-
-/** What the nodes of a local cluster count in a second of a load. */
-export async function countWork(load: Load, recordBytes: number, seconds: number): Promise<Work> {
-  const directory = await mkdtemp(join(tmpdir(), "timberline-cost-"));
-  try {
-    const options = { data: join(directory, "data"), nodes: load.nodes, port: 0, vars };
-    let work: Work | null = null;
-    await withCluster(options, async ({ url }) => {
-      work = await countAt(url, load, recordBytes, seconds);
-    });
-    if (work === null) throw new Error("nothing was counted");
-    return work;
-  } finally {
-    await rm(directory, { recursive: true });
-  }
+/** A steady rate of actions. The first `warmUp` of them are not billed, and the next `count` are. */
+export interface Run {
+  readonly rate: number;
+  readonly warmUp: number;
+  readonly count: number;
 }
 
-async function countAt(url: string, load: Load, recordBytes: number, seconds: number): Promise<Work> {
-  const log = new Timberline({ url }).log("cost");
-  await log.create();
+/** The bill of one action, on average. The load is running at both ends of the bill, as it is all month. */
+export async function billOfEach(
+  url: string,
+  { rate, warmUp, count }: Run,
+  action: (at: number) => Promise<unknown>,
+): Promise<Work> {
+  const platform = new Platform(url);
+  const last = warmUp + count;
+  // The first action loads code, and the next ones would pile up behind it.
+  await action(0);
+  let next = 1;
+  const bills = await steadily({ rate, seconds: last / rate }, async () => {
+    const at = next++;
+    if (at === warmUp) await platform.beginDay();
+    if (at >= last) return platform.usage();
+    await action(at);
+    return null;
+  });
+  const bill = bills[last - 1];
+  if (!bill) throw new Error("The load ended before its bill.");
+  return { requests: bill.requests / count, rows: bill.rowsWritten / count, activeS: bill.activeS / count };
+}
+
+/** The work of one second of a load, on a new cluster. The first region leads. */
+export async function countWork(load: Load, regions: readonly string[], seconds: number): Promise<Work> {
+  const vars = { HANDLERS: String(load.handlers ?? 0), EMITS: String(load.emits) };
+  const setup = { title: "Cost", regions, shards: 1, worker: { entryPoint, strict: {}, vars } };
+  const work = Promise.withResolvers<Work>();
+  await withDistantCluster(setup, false, async (cluster) => {
+    await cluster.resetLeaders();
+    work.resolve(await countAt(cluster, load, seconds));
+  });
+  return work.promise;
+}
+
+async function countAt({ url, regions }: DistantCluster, load: Load, seconds: number): Promise<Work> {
+  const { appendsPerS: rate, logs: length = 1, hasRetention } = load;
+  const clientAt = (node: number) => new Client(url, regions[node % regions.length] ?? "").library;
+  const writer = clientAt(load.isNearFollower ? 1 : 0);
+  const logs = Array.from({ length }, (_, at) => writer.log(`in/${at}`));
+  // Retention keeps two seconds of records, so that handlers and readers get them first.
+  const kept = Math.ceil((2 * rate) / length);
+  for (let at = 0; at < length; at += 50) {
+    const settings = hasRetention ? { retention: { records: kept } } : {};
+    await Promise.all(logs.slice(at, at + 50).map((log) => log.create(settings)));
+  }
+
   const stop = new AbortController();
-  const readers = Array.from({ length: load.readers }, async () => {
+  const readers = Array.from({ length: load.readers }, async (_, at) => {
+    const log = clientAt(at + 1).log(`in/${at % length}`);
     for await (const _ of log.tail({ signal: stop.signal }));
   });
   const ended = Promise.allSettled(readers);
-  const append = () => log.append({ data: "x".repeat(recordBytes) });
-  await append();
-  await setTimeout(SETTLE_MS);
-  const before = await countersOf(url, load.nodes);
-  const count = Math.max(1, Math.round(load.appendsPerS * seconds));
-  const beganAt = performance.now();
-  for (let at = 1; at <= count; at += 1) {
-    await append();
-    await setTimeout(Math.max(0, beganAt + (at * 1_000) / load.appendsPerS - performance.now()));
-  }
-  const tookS = (performance.now() - beganAt) / 1_000;
-  const after = await countersOf(url, load.nodes);
+  // Garbage is collected every ten seconds, and the first collection finds less than the later ones.
+  const warmUp = hasRetention ? kept * length + Math.ceil(10 * rate) : 1 + Math.ceil(3 * rate);
+  const run = { rate, warmUp, count: Math.ceil(rate * seconds) };
+  const { requests, rows, activeS } = await billOfEach(url, run, async (at) =>
+    logs[at % length]?.append({ json: at }, { id: load.hasNewProducers ? randomUUID() : undefined }),
+  );
   stop.abort();
   await ended;
-  return {
-    // Each node was asked for its metrics once.
-    requests: (after.requests - before.requests - load.nodes) / tookS,
-    rows: (after.rows - before.rows) / tookS,
-    activeS: (after.activeS - before.activeS) / tookS,
-  };
-}
-
-async function countersOf(url: string, nodes: number): Promise<Work> {
-  const text = await (await fetch(new URL("/metrics", url))).text();
-  const sumOf = (name: string): number => {
-    const lines = [...text.matchAll(new RegExp(`^timberline_node_${name}_total\\{.*\\} (.*)$`, "gm"))];
-    if (lines.length !== nodes) throw new Error(`${lines.length} of ${nodes} nodes told their ${name}`);
-    return lines.reduce((sum, [, value]) => sum + Number(value), 0);
-  };
-  const requests = sumOf("received_requests") + sumOf("alarms") + sumOf("socket_messages") / 20;
-  return { requests, rows: sumOf("rows_written"), activeS: sumOf("active_seconds") };
+  return { requests: requests * rate, rows: rows * rate, activeS: activeS * rate };
 }

@@ -1,4 +1,16 @@
-import { fullPriceOf, priceOf, prices, type Work } from "../../src/tools/cli/cost.ts";
+import { fullPriceOf, priceOf, prices, type Work, workOf } from "../../src/tools/cli/cost.ts";
+import { deferredRowsOf, type Load } from "../../src/tools/cli/cost-rows.ts";
+import { roundTripMs } from "../../src/tools/distance/round-trips.ts";
+
+/** How far the model's price may be from that of the strict runtime's bill. */
+export const TOLERANCE = 0.1;
+
+/** The nodes of a load, with their distances. The first region leads. */
+export function nodesIn(regions: readonly string[]): Pick<Load, "nodes" | "roundTripMs" | "commitMs"> {
+  const trips = regions.map((region) => roundTripMs(regions[0] ?? region, region)).sort((a, b) => a - b);
+  const nodes = regions.length;
+  return { nodes, roundTripMs: Math.max(...trips), commitMs: trips[Math.floor(nodes / 2)] ?? 0 };
+}
 
 const monthS = 30 * 86_400;
 
@@ -6,23 +18,28 @@ const monthS = 30 * 86_400;
 const overheadBytes = 200;
 
 /** The records of a month. */
-export interface Records {
-  readonly appendsPerS: number;
+interface Records {
   readonly bytes: number;
-  readonly nodes: number;
+  /** Null: there is no retention, and the month begins with empty logs. */
+  readonly keptDays: number | null;
 }
 
 /** The work of a month, from that of a second. */
-export const monthOf = ({ requests, rows, activeS }: Work): Work => ({
+const monthOf = ({ requests, rows, activeS }: Work): Work => ({
   requests: requests * monthS,
   rows: rows * monthS,
   activeS: activeS * monthS,
 });
 
 /** The bill of a month as lines of text. */
-export function tellMonth(work: Work, { appendsPerS, bytes, nodes }: Records): string {
+export function tellMonth(load: Load, { bytes, keptDays }: Records): string {
+  const { appendsPerS, nodes, handlers = 0 } = load;
+  const second = workOf(load);
+  const work = monthOf({ ...second, rows: second.rows + deferredRowsOf(load) });
   const appends = appendsPerS * monthS;
-  const storedGb = (appends * (bytes + overheadBytes) * nodes) / 1e9;
+  const kept = keptDays === null ? appends : appendsPerS * keptDays * 86_400;
+  const outputs = load.emits ? appends * handlers : 0;
+  const storedGb = ((kept + outputs) * (bytes + overheadBytes) * nodes) / 1e9;
   const parts = [
     ["requests and alarms of objects", millions(work.requests), priceOf(prices.requests, work.requests)],
     ["rows written", millions(work.rows), priceOf(prices.rows, work.rows)],
@@ -35,11 +52,14 @@ export function tellMonth(work: Work, { appendsPerS, bytes, nodes }: Records): s
   return [...lines, line("with the plan", "", total)].join("\n");
 }
 
-/** Both as prices of a month in which nothing is included, and how far the model is from what was counted. */
-export function compare(model: Work, counted: Work): { readonly text: string; readonly off: number } {
+/** Both for one append, with the full price of a month, and how far the model is off. */
+export function compare(
+  model: Work,
+  counted: Work,
+  { appendsPerS }: Load,
+): { readonly text: string; readonly off: number } {
   const row = (name: string, work: Work): string => {
-    const { requests, rows, activeS } = monthOf(work);
-    const amounts = [millions(requests), millions(rows), `${Math.round(activeS * 0.128)} GB-s`];
+    const amounts = [work.requests, work.rows, work.activeS].map((each) => (each / appendsPerS).toFixed(2));
     return [
       name.padEnd(8),
       ...amounts.map((text) => text.padStart(14)),
@@ -47,9 +67,8 @@ export function compare(model: Work, counted: Work): { readonly text: string; re
     ].join(" ");
   };
   const off = fullPriceOf(model) / fullPriceOf(counted) - 1;
-  const head = ["", "requests", "rows", "duration"]
-    .map((text, at) => text.padStart(at === 0 ? 8 : 14))
-    .join(" ");
+  const names = ["requests", "rows", "active seconds"].map((text) => text.padStart(14));
+  const head = ["1 append", ...names, "a month".padStart(12)].join(" ");
   return { text: [head, row("model", model), row("counted", counted)].join("\n"), off };
 }
 

@@ -32,7 +32,6 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   processor,
   peers,
   handlers,
-  "handler-cost": handlerCost,
   memory,
 };
 
@@ -150,15 +149,6 @@ function handlers({ handlers: part, idle }: Figures): readonly string[] {
     ],
   ];
   return [table(["three nodes, default options", "measured"], rows), measuredText(withDistances, part, idle)];
-}
-
-function handlerCost({ handlers: part }: Figures): readonly string[] {
-  const rows = part.bill.map(({ how, measured, rowsWritten }) => [
-    how,
-    measured?.toFixed(1) ?? "–",
-    rowsWritten.toFixed(0),
-  ]);
-  return [table(["an order with its invoice", "requests and alarms", "rows written"], rows)];
 }
 
 function memory({ memory: part }: Figures): readonly string[] {

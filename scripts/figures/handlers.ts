@@ -3,13 +3,12 @@ import { latencyGoals, networkMs } from "../bench/handlers/times.ts";
 import { LEADER } from "../bench/regions/cluster.ts";
 import type { Row } from "../bench/regions/row.ts";
 
-/** All rows of the README's application but that of the idle logs, which takes longer than the rest. */
+/** The times of the README's application, without that of the idle logs, which takes longer than the rest. */
 export async function measureHandlers() {
   return {
     invoice: await handlerGoals.invoice(false),
     outages: await handlerGoals.outages(false),
     backlog: await handlerGoals.backlog(false),
-    bill: await handlerGoals.bill(false),
   };
 }
 

@@ -12,14 +12,8 @@ const LONE_ORDERS = 5;
 /** A shard without a request for this long is asleep, ms. To ask for its status would be billed. */
 const QUIET_MS = 3_000;
 
-/** The row has the requests. Each bill runs from one sleep to the next. */
-export interface Bill extends Row {
-  /** How the orders come. */
-  readonly how: string;
-  readonly rowsWritten: number;
-}
-
-export async function measureBills({ url }: DistantCluster): Promise<readonly Bill[]> {
+/** The rows have the requests. Each bill runs from one sleep to the next. */
+export async function measureBills({ url }: DistantCluster): Promise<readonly Row[]> {
   const client = new Client(url, LEADER);
   const platform = new Platform(url);
   let orders = 0;
@@ -27,7 +21,7 @@ export async function measureBills({ url }: DistantCluster): Promise<readonly Bi
     await sendOrder(client);
     orders += 1;
   };
-  const bill = async (how: string, goal: number, load: () => Promise<unknown>): Promise<Bill> => {
+  const bill = async (how: string, goal: number, load: () => Promise<unknown>): Promise<Row> => {
     const before = orders;
     await untilQuiet(platform);
     await platform.beginDay();
@@ -40,7 +34,7 @@ export async function measureBills({ url }: DistantCluster): Promise<readonly Bi
       usage.rowsWritten / (orders - before),
     ];
     const what = `requests to objects for an order with its invoice, ${how}`;
-    return { ...atMost(what, requests, goal, `${rowsWritten.toFixed(0)} rows written`), how, rowsWritten };
+    return atMost(what, requests, goal, `${rowsWritten.toFixed(0)} rows written`);
   };
   await order();
   return [
@@ -51,7 +45,8 @@ export async function measureBills({ url }: DistantCluster): Promise<readonly Bi
   ];
 }
 
-function untilQuiet(platform: Platform): Promise<void> {
+/** Waits until the nodes are asleep, and their last alarms have fired. */
+export function untilQuiet(platform: Platform): Promise<void> {
   let last = { requests: -1, at: 0 };
   return until("the cluster to rest", async () => {
     const { requests } = await platform.usage();

@@ -1,39 +1,40 @@
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { objectGb } from "../strict/rules.ts";
-
-/** A steady load: appends of one record each, at equal intervals. */
-export interface Load {
-  readonly appendsPerS: number;
-  /** Clients that follow the log over WebSockets, spread over the nodes. */
-  readonly readers: number;
-  readonly nodes: number;
-  /** The round trip between two nodes, ms. */
-  readonly roundTripMs: number;
-  /** Whether the writers are nearer to a follower than to the leader. */
-  readonly isNearFollower?: boolean | undefined;
-}
-
-/** The rows of an entry: the entry itself, one in the index of logs, and one in the index of producers. */
-export const rowsOfEntry = 3;
+import { entriesOf, entryRowsOf, type Load } from "./cost-rows.ts";
 
 /** How long an object works on a request, apart from the calls that it waits for, s. */
 const handledS = 0.002;
 
 const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
 
-/** What a cluster with the settings of production does in a second. */
+/** How long a timer keeps a node active after its last work, s. */
+const lingerS = 0.1;
+
+/** A follower draws a new election timeout with each message, and sets its alarm again if that is earlier. */
+const setsOfElectionAlarm = 2.5;
+
+/** What a cluster with the settings of production does in a second, without `deferredRowsOf`. */
 export function workOf(load: Load): Work {
   const { appendsPerS, nodes, roundTripMs } = load;
   const sleeps = 1_000 / appendsPerS > sleepAfterMs;
-  const { requests, rows, calls } = sleeps ? asleepBetween(load) : awake(load);
+  const base = sleeps ? asleepBetween(load) : awake(load);
   // A follower that forwards an append wakes first, which costs a row.
   const forwarded = load.isNearFollower && nodes === 3 ? appendsPerS : 0;
-  // Concurrent calls overlap, so a node waits at most one second in each second.
-  const waitedS = (count: number): number => (nodes === 1 ? 0 : Math.min(1, (count * roundTripMs) / 1_000));
+  // An invocation is a request to the runner, and a round of messages for its result. The trims of one pass
+  // of the sweeper share a round.
+  const { invocations, trims } = entriesOf(load);
+  const rounds = invocations + Math.min(1, trims);
+  const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
+  // Concurrent calls overlap, so a node is active for at most one second in each second.
+  const waitedS = (calls: number, events: number): number =>
+    Math.min(1, (calls * roundTripMs) / 1_000 + events * lingerS);
+  const leaderS = waitedS(base.calls + rounds, appendsPerS);
+  // A follower that has just woken has a timer in place of its alarm, until it sleeps again.
+  const followersS = sleeps ? (nodes - 1) * waitedS(appendsPerS + rounds, 0) : waitedS(forwarded, 0);
   return {
-    requests: requests + forwarded,
-    rows: rows + appendsPerS * nodes * rowsOfEntry + (sleeps ? forwarded : 0),
-    activeS: waitedS(calls) + waitedS(forwarded) + (requests + forwarded) * handledS,
+    requests,
+    rows: base.rows + nodes * entryRowsOf(load, sleeps) + (sleeps ? forwarded : 0),
+    activeS: leaderS + followersS + requests * handledS,
   };
 }
 
@@ -41,28 +42,30 @@ export function workOf(load: Load): Work {
 type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 
 /** The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again. */
-function asleepBetween({ appendsPerS, nodes, readers }: Load): Rates {
+function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
   const followers = nodes - 1;
   // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.
   const notified = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
-  const requests = appendsPerS * (1 + 2 * followers + notified);
-  return { requests, rows: appendsPerS * nodes, calls: 2 * appendsPerS };
+  const alarms = handlers > 0 ? nodes : 0;
+  const requests = appendsPerS * (1 + 2 * followers + notified + alarms);
+  return { requests, rows: appendsPerS * (nodes + alarms), calls: 2 * appendsPerS };
 }
 
 /**
  * The rates of an awake cluster. Alarms fire for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
  * row.
  */
-function awake({ appendsPerS, nodes, readers }: Load): Rates {
+function awake({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
   const followers = nodes - 1;
-  if (followers === 0) return { requests: appendsPerS + 1, rows: 1, calls: 0 };
+  // A single node has alarms for its sleep, its sweeper and its handlers, which move each other.
+  if (followers === 0) return { requests: appendsPerS + 2, rows: handlers > 0 ? 5 : 3, calls: 0 };
   const distanceMs = 1_000 / appendsPerS;
   const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
-  const alarms = 1_000 / (heartbeatMs - Math.min(distanceMs, heartbeatMs) / 2);
+  const alarms = heartbeats > 0 ? 2 * heartbeats : 1_000 / (heartbeatMs - distanceMs / 2);
   const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
   const notified = readersAtFollowers(nodes, readers);
   const requests = appendsPerS * (1 + followers + notified) + heartbeats * followers + alarms + elections;
-  return { requests, rows: alarms + elections, calls: appendsPerS + heartbeats };
+  return { requests, rows: alarms + elections * setsOfElectionAlarm, calls: appendsPerS + heartbeats };
 }
 
 /** The followers that have readers. */

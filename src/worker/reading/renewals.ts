@@ -33,7 +33,7 @@ export class Renewals {
     this.#last = { at, ms: ttlS * 1_000 * coveredShare };
   }
 
-  /** Throws `too-many-requests` if the next page needs a renewal and none is left. An event stream then ends. */
+  /** Throws `too-many-requests` if the next page needs a renewal and none is left. A stream then ends. */
   assertLeft(now: number): void {
     if (this.#left <= 0 && !this.covers(now))
       throw new Problem("too-many-requests", "The request has used up its renewals of the log.");

@@ -1,0 +1,107 @@
+/** The part of the cost model that counts the entries of a load, and the rows that they write at one node. */
+
+/** A steady load: appends at equal intervals. */
+export interface Load {
+  readonly appendsPerS: number;
+  /** Clients that follow a log over WebSockets, spread over the nodes. */
+  readonly readers: number;
+  readonly nodes: number;
+  /** The round trip from the leader to its farthest follower, ms. */
+  readonly roundTripMs: number;
+  /** The round trip from the leader to its nearest majority, ms. @default roundTripMs */
+  readonly commitMs?: number;
+  /** Whether the writers are nearer to a follower than to the leader. */
+  readonly isNearFollower?: boolean | undefined;
+  /** The logs that take turns. @default 1 */
+  readonly logs?: number;
+  /** Whether each append has a producer of its own: it has an `id`, or comes from a new isolate. */
+  readonly hasNewProducers?: boolean | undefined;
+  /** The handlers that get each record. They return at once. @default 0 */
+  readonly handlers?: number;
+  /** Whether each handler emits a record for each one that it gets, to one log of its own. */
+  readonly emits?: boolean | undefined;
+  /** Whether retention trims the logs as fast as they grow. */
+  readonly hasRetention?: boolean | undefined;
+}
+
+/** The most rows of an append: the entry, and one each in the indexes of logs and of producers. */
+export const rowsOfEntry = 3;
+
+/** A trim stores the log's state, which is in six indexes. */
+const rowsOfTrim = 7;
+
+/** The length of a run, and the widest gap within it, in entries: see `node/storage/sparse-index.ts`. */
+const [runSpan, runGapMax] = [64, 32];
+
+/** The sweeper checks at most this many logs in a pass. */
+const sweptLogsMax = 100;
+
+/** How often a shard that stays awake collects garbage, s. */
+const collectS = 10;
+
+/** If a log gets no record for this long, its handler clears the outbox with an entry of its own, s. */
+const lingerS = 0.6;
+
+/** The entries of one second, besides the appends. */
+export interface Entries {
+  /** Calls of handlers. Each stores a cursor. */
+  readonly invocations: number;
+  readonly outputs: number;
+  /** Cursors that only note that the outputs are delivered. */
+  readonly clearings: number;
+  readonly trims: number;
+}
+
+export function entriesOf(load: Load): Entries {
+  const { appendsPerS, logs = 1, handlers = 0, commitMs = load.roundTripMs } = load;
+  // A handler gets one batch of a log for each commit.
+  const invocations = handlers * Math.min(appendsPerS, (logs * 1_000) / commitMs);
+  const outputs = load.emits ? invocations : 0;
+  // A pass is due after a second. A leader with peers waits for the alarm of its next heartbeat.
+  const sweepS = load.nodes === 1 ? 1 : 1.2;
+  return {
+    invocations,
+    outputs,
+    clearings: logs / appendsPerS > lingerS ? outputs : 0,
+    trims: load.hasRetention ? Math.min(appendsPerS, Math.min(logs, sweptLogsMax) / sweepS) : 0,
+  };
+}
+
+/** The rows that one node writes in a second for the entries of a load. `sleeps`: between any two appends. */
+export function entryRowsOf(load: Load, sleeps: boolean): number {
+  const { appendsPerS, logs = 1, handlers = 0, commitMs = load.roundTripMs } = load;
+  const { invocations, outputs, clearings, trims } = entriesOf(load);
+  const cursors = invocations + clearings;
+  const all = appendsPerS + cursors + outputs + trims;
+  /** How many of these entries get an index row, if they take turns in so many series. */
+  const anchors = (entries: number, series: number): number => {
+    if (entries === 0) return 0;
+    const gap = (all * series) / entries;
+    return gap > runGapMax ? entries : entries / (Math.floor(runSpan / gap) + 1);
+  };
+  // The client has a producer for each append to a log that is in flight.
+  const inFlight = Math.max(1, Math.ceil((appendsPerS * commitMs) / logs / 1_000));
+  const producers = load.hasNewProducers ? Infinity : logs * inFlight;
+  const indexRows =
+    anchors(appendsPerS, logs) +
+    anchors(appendsPerS, producers) +
+    2 * anchors(cursors, handlers * logs) +
+    anchors(outputs, handlers) +
+    anchors(outputs, handlers * logs);
+  const written = all + indexRows + trims * (rowsOfTrim - 1);
+  if (!load.hasRetention) return written;
+
+  // Each deleted row is billed once. A collection also notes its progress, for the node and for each log.
+  const deleted = appendsPerS + cursors + trims;
+  const collections = sleeps ? appendsPerS : 1 / collectS;
+  return written + deleted + 6 * collections + 4 * Math.min(trims, logs * collections);
+}
+
+/**
+ * The rows a second for the deletion of replaced cursors, at all nodes. Without retention they are deleted in
+ * bulk, after hundreds of entries. So the bill of a month has them, and that of a short run does not.
+ */
+export function deferredRowsOf(load: Load): number {
+  const { invocations, clearings } = entriesOf(load);
+  return load.hasRetention ? 0 : load.nodes * (invocations + clearings);
+}
