@@ -21,13 +21,14 @@ const vars = { TIMBERLINE_DISTANT: "on", TIMBERLINE_ADMIN_TOKEN: "admin" };
 describe.concurrent("ten appends a second", () => {
   const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
 
-  // The last three are the worst cases. Their bounds are the bills of indexes that have every row.
+  // The bounds of the worst cases, 9.8 and 21.8, are the bills of indexes that have every row.
   test.for([
-    { to: "one log", logs: 1, most: 4 },
     { to: "ten logs", logs: 10, most: 6 },
     { to: "one log, each by a new producer", logs: 1, hasIds: true, most: 9.8 },
     { to: "so many logs that none gets two", logs: 74, most: 9.8 },
     { to: "a new log each", logs: 0, most: 21.8 },
+    // This bound is the tightest, so it comes when the other clusters have started.
+    { to: "one log", logs: 1, most: 4 },
   ])("to $to write at most $most rows each", inTurn, async ({ logs: length, hasIds, most }, { annotate }) => {
     const client = new Client(cluster.url, LEADER).library;
     const newLog = () => client.log(randomUUID());
@@ -45,7 +46,7 @@ describe.concurrent("ten appends a second", () => {
 // The second lone order starts the runs of the sparse index, so the bill includes their index rows.
 test.concurrent.for([
   { how: "at five a second", run: { rate: 5, warmUp: 15, count: 32 }, most: 15 },
-  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 6 }, most: 24 },
+  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 12 }, most: 24 },
 ])("an order with its invoice, $how, writes at most $most rows", attempts, ({ run, most }, { annotate }) =>
   withShop({}, false, async ({ url }) => {
     const client = new Client(url, LEADER);
