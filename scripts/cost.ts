@@ -23,7 +23,7 @@ Prices a month of a steady load, by a model of what the nodes do and Cloudflare'
   --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
   --near-follower        The writers are nearer to a follower than to the leader
   --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
-                         bill. With retention, take a multiple of 10.
+                         bill. With retention, take at least 50.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
   --help                 Show this`;
 

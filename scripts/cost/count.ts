@@ -70,8 +70,8 @@ async function countAt({ url, regions }: DistantCluster, load: Load, seconds: nu
     for await (const _ of log.tail({ signal: stop.signal }));
   });
   const ended = Promise.allSettled(readers);
-  // Garbage is collected every ten seconds. The bill begins halfway between two collections.
-  const warmUp = hasRetention ? kept * length + Math.ceil(13 * rate) : 1 + Math.ceil(3 * rate);
+  // Garbage is collected about every ten seconds, and the first collection finds less than later ones.
+  const warmUp = hasRetention ? kept * length + Math.ceil(10 * rate) : 1 + Math.ceil(3 * rate);
   const run = { rate, warmUp, count: Math.ceil(rate * seconds) };
   const { requests, rows, activeS } = await billOfEach(url, run, async (at) =>
     logs[at % length]?.append({ json: at }, { id: load.hasNewProducers ? randomUUID() : undefined }),

@@ -17,7 +17,9 @@ test.concurrent.for([
   { retry: 3 },
   async ({ regions, terms }, { annotate }) => {
     const load = { readers: 0, ...nodesIn(regions), ...terms };
-    const { text, off } = compare(workOf(load), await countWork(load, regions, 20), load);
+    // Each node deletes its trimmed rows in bursts, at its own times. A short bill may miss half of them.
+    const seconds = terms.hasRetention ? 50 : 15;
+    const { text, off } = compare(workOf(load), await countWork(load, regions, seconds), load);
     await annotate(text);
     expect(Math.abs(off), text).toBeLessThanOrEqual(TOLERANCE);
   },
