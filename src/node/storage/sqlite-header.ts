@@ -101,14 +101,28 @@ export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Bin
 export const readHeader = (sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header | null =>
   readHeaders(sql, clauses, ...bindings)[0] ?? null;
 
-const insert = `INSERT INTO entries (${headerColumns}, data) VALUES (${"?, ".repeat(headerLength)}?)`;
+/** The statements of `insertOf`, by a bit for each null. Rows have only a few dozen shapes. */
+const inserts = new Map<number, string>();
+
+/** An INSERT with a parameter for each value but the nulls. Half of a row is null, and binding is slow. */
+function insertOf(row: readonly Binding[]): string {
+  const shape = row.reduce((bits: number, value) => 2 * bits + Number(value === null), 0);
+  let insert = inserts.get(shape);
+  if (insert === undefined) {
+    const values = row.map((value) => (value === null ? "NULL" : "?"));
+    insert = `INSERT INTO entries (${headerColumns}, data) VALUES (${values})`;
+    inserts.set(shape, insert);
+  }
+  return insert;
+}
 
 /** Writes a new row. The columns that are left out are null. */
 export function insertRow(sql: Sql, columns: Columns, data: Uint8Array): void {
   const values = scalars.map((name) => columns[name] ?? null);
   const { state = null } = columns;
   const stored = values.map((value) => (typeof value === "string" ? asStored(sql, value) : value));
-  sql.exec(insert, ...values, state, checksumOf(stored, state), data);
+  const row = [...values, state, checksumOf(stored, state), data];
+  sql.exec(insertOf(row), ...row.filter((value) => value !== null));
 }
 
 /**
