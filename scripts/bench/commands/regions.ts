@@ -81,6 +81,7 @@ async function printHandlers(names: readonly string[], trace: boolean): Promise<
   } finally {
     printTable(rows.map(cellsOf));
   }
+  if (!rows.every(({ holds }) => holds)) process.exitCode = 1;
 }
 
 async function* measure(
