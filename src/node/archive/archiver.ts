@@ -10,6 +10,7 @@ import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import { LogScan } from "../tasks/log-scan.ts";
+import { QuietTails } from "../tasks/quiet-tails.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 /** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
@@ -47,6 +48,7 @@ export class Archiver implements BackgroundTask {
   /** Logs that have a segment due, in the order of their turns. */
   readonly #due = new Set<string>();
   readonly #scan: LogScan;
+  readonly #tails: QuietTails;
   #scanAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
@@ -56,6 +58,7 @@ export class Archiver implements BackgroundTask {
   constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
     this.#deps = deps;
     this.#store = store;
+    this.#tails = new QuietTails(deps.storage);
     this.#scan = new LogScan(deps.storage, hints.archiverScanTo);
     this.#after = hints.archiver ?? null;
   }
@@ -96,16 +99,18 @@ export class Archiver implements BackgroundTask {
     const { changed, limit } = this.#scan.next(upTo);
     const range = { prefix: "", after: this.#after, limit, upTo };
     const names = this.#deps.storage.names(range);
+    this.#tails.advance(this.#deps.raft.state.currentTerm, upTo);
+    const tailOf = (log: LogId) => this.#tails.get(log, view);
     for (const name of [...changed.map((incarnation) => incarnation.name), ...names])
-      if (this.#spanOf(name, view) !== null) this.#due.add(name);
+      if (this.#spanOf(name, view, tailOf) !== null) this.#due.add(name);
     this.#after = names.length < limit ? null : (names.at(-1) ?? null);
   }
 
-  #spanOf(name: string, view: LogView): Due | null {
+  #spanOf(name: string, view: LogView, tailOf = (log: LogId) => view.tail(log)): Due | null {
     const log = view.incarnation(name);
     const { raft, splits } = this.#deps;
     if (log === null || log.deleted || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
-    const subject = { incarnation: log, tail: view.tail(log.id), view, now: this.#deps.host.now() };
+    const subject = { incarnation: log, tail: tailOf(log.id), view, now: this.#deps.host.now() };
     const span = nextSegment(
       subject,
       this.#deps.options.archive.rule,

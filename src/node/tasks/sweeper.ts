@@ -3,6 +3,7 @@ import type { Incarnation } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { LogScan } from "./log-scan.ts";
+import { QuietTails } from "./quiet-tails.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** How often a leader checks logs, ms. */
@@ -21,6 +22,7 @@ interface Hints {
 export class Sweeper implements BackgroundTask {
   readonly #deps: NodeDeps;
   readonly #scan: LogScan;
+  readonly #tails: QuietTails;
   #dueAt = 0;
   /** The last entry that was checked. */
   #lastIndex: Index;
@@ -29,6 +31,7 @@ export class Sweeper implements BackgroundTask {
 
   constructor(deps: NodeDeps, hints: Hints) {
     this.#deps = deps;
+    this.#tails = new QuietTails(deps.storage);
     this.#scan = new LogScan(deps.storage, hints.sweeperScanTo);
     [this.#lastIndex, this.#passEnd] = hints.sweeper ?? [toIndex(0), toIndex(0)];
   }
@@ -60,8 +63,11 @@ export class Sweeper implements BackgroundTask {
     const page = storage.swept(this.#lastIndex, logsMax, lastIndex);
     // An entry of one log changes nothing for the others.
     const view = storage.view(lastIndex);
+    this.#tails.advance(raft.state.currentTerm, lastIndex);
     const check = (incarnation: Incarnation): boolean => {
-      const entry = sweep({ incarnation, tail: view.tail(incarnation.id), view, now: host.now() });
+      const subject = { incarnation, view, now: host.now() };
+      if (sweep({ ...subject, tail: this.#tails.get(incarnation.id, view) }) === null) return true;
+      const entry = sweep({ ...subject, tail: view.tail(incarnation.id) });
       return entry === null || propose(entry);
     };
     for (const log of changed) if (!page.some(({ id }) => id === log.id) && !check(log)) return;
