@@ -107,6 +107,12 @@ it("a leader without peers sets no alarm in the past while it waits for the buck
 });
 
 describe("old records", () => {
+  it("are not archived past a row that the leader has lost", () => {
+    const node = new Archived([createCommand("a"), ...batches("a", 20)], { ...archive, blockBytes: 10_000 });
+    node.leader.host.database.sql.exec("DELETE FROM entries WHERE start = 22");
+    expect(node.rest().archived("a")).toBeLessThanOrEqual(22);
+  });
+
   it("go into segments of about the size that is set, also if their entries are far larger than they are", () => {
     const producer = (seq: number) => ({ id: "p".repeat(255), epoch: 0, seq });
     const appends = Array.from({ length: 60 }, (_, seq) =>

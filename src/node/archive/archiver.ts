@@ -126,9 +126,12 @@ export class Archiver implements BackgroundTask {
     const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#deps.options.archive.blockBytes };
     const range = { log, from: next, until: toSeq(until), ...limits, upTo };
     const entries = this.#deps.storage.batchEntries(range);
-    const [first, last] = [entries[0], entries.at(-1)].map((entry) => entry && toStoredBatch(entry));
-    // The log may have been trimmed meanwhile.
-    if (first === undefined || last === undefined || first.start !== next) {
+    const batches = entries.map(toStoredBatch);
+    const last = batches.at(-1);
+    const starts = [next, ...batches.map(({ start, count }) => start + count)];
+    // The log may have been trimmed meanwhile, or this node may have lost a row. If a segment with a gap were
+    // committed, the other nodes would delete the last copies of that row.
+    if (last === undefined || batches.some(({ start }, at) => start !== starts[at])) {
       this.#end(0);
       return;
     }

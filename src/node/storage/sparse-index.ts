@@ -101,6 +101,17 @@ export function promotionsAfter(sql: Sql, removed: readonly Header[]): Map<Index
   return promotions;
 }
 
+/**
+ * Checks the row at `index` and the later rows of its runs. Call this when a search with a bound ended at that
+ * row. A flipped bit in `start`, for example, may have made it pass over the right row.
+ */
+export function checkRunsFrom(sql: Sql, index: Index): void {
+  const row = readHeader(sql, "WHERE idx = ?", index);
+  const end = Math.max(Math.abs(row?.run ?? 0), Math.abs(row?.producer_run ?? 0));
+  if (row !== null && end > index)
+    readHeaders(sql, "NOT INDEXED WHERE idx > ? AND idx <= ? AND log = ?", index, end, row.log);
+}
+
 // The rest of this file builds SQL, and its string parameters are SQL expressions. SQLite uses a partial index
 // only if a query repeats the index's conditions word for word.
 
@@ -164,7 +175,7 @@ const lastInRun = (column: RunColumn, upTo: string, condition: string): string =
 /** The index of a log's last batch up to `upTo`, or 0. `condition` may put an upper bound on its `start`. */
 export const lastBatchOf = (log: string, upTo: string, condition = anyRow): string => `
   coalesce((
-    SELECT ${lastInRun("run", upTo, condition)} FROM entries AS anchor
+    SELECT coalesce(${lastInRun("run", upTo, condition)}, idx) FROM entries AS anchor
     WHERE ${isBatchAnchor(log)} AND +idx <= ${upTo} AND ${condition} ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
 
 /** The index of the last row up to `upTo` that sets a metadata key, or of the last that removes it; or 0. */
@@ -219,5 +230,6 @@ export function readHighestBatch(
     WHERE idx = ${highestOfProducer(true, condition)}
     UNION ALL SELECT ${headerColumns} FROM entries WHERE idx = ${highestOfProducer(false, condition)}`;
   const candidates = readHeaders(sql, both, log, producer, after, upTo, ...bindings);
+  if (condition !== anyRow) for (const { idx } of candidates) checkRunsFrom(sql, idx);
   return candidates.sort((a, b) => compareTuples(a, b) || a.idx - b.idx).at(-1) ?? null;
 }

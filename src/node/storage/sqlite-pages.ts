@@ -7,7 +7,7 @@
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { type BatchRange, recordsFrom, takeWithin } from "./contract.ts";
 import { firstValue, type Sql } from "./database.ts";
-import { isBatchAnchor, lastBatchOf } from "./sparse-index.ts";
+import { checkRunsFrom, isBatchAnchor, lastBatchOf } from "./sparse-index.ts";
 import { toEntry } from "./sqlite-entries.ts";
 import { headerColumnsOf, rowsOf } from "./sqlite-header.ts";
 
@@ -30,14 +30,25 @@ function* readSizes(sql: Sql, range: BatchRange): Iterable<Size> {
   for (const end of [Math.min(until, from + recordsMax), until]) {
     while (next < end) {
       const json = firstValue<string>(sql, sizesOfBatches, log, upTo, next, end, bytesMax);
-      const sizes: Size[] = JSON.parse(json ?? "[]");
-      const newest = sizes.sort(([a], [b]) => a - b).at(-1);
+      const sizes = withRecordsFrom(sql, JSON.parse(json ?? "[]"), next);
+      const newest = sizes.at(-1);
       if (newest === undefined) break;
       const [, start, count] = newest;
       next = start + count;
       yield* sizes;
     }
   }
+}
+
+/** Oldest first. A row that is left out is checked, because damage may be the reason. */
+function withRecordsFrom(sql: Sql, sizes: readonly Size[], from: number): Size[] {
+  const kept: Size[] = [];
+  for (const size of sizes) {
+    const [index, start, count] = size;
+    if (count > 0 && start + count > from) kept.push(size);
+    else checkRunsFrom(sql, index);
+  }
+  return kept.sort(([a], [b]) => a - b);
 }
 
 const laterAnchors = `
@@ -48,9 +59,8 @@ const anchorBeyondBytes = `
   SELECT idx ${laterAnchors} AND bytes > ?5 + (SELECT bytes ${laterAnchors} ORDER BY start LIMIT 1)
   ORDER BY start LIMIT 1`;
 
-/** A link counts only if its row ends where this one starts. Garbage collection may have removed that row. */
-const linkedBatch = `
-  SELECT idx FROM entries WHERE idx = page.previous AND log = ?1 AND start + count = page.start`;
+/** Null if garbage collection has removed that row. The index then finds the one before it. */
+const linkedBatch = "SELECT idx FROM entries WHERE idx = page.previous AND log = ?1";
 
 /**
  * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON text
@@ -64,7 +74,7 @@ const sizesOfBatches = `
     SELECT it.idx, it.start, it.count, length(it.data), it.previous FROM page CROSS JOIN entries AS it
     WHERE page.start > ?3 AND +it.idx < page.idx
       AND it.idx = coalesce((${linkedBatch}), ${lastBatchOf("?1", "?2", "start < page.start")}))
-  SELECT json_group_array(json_array(idx, start, count, size)) FROM page WHERE count > 0 AND start + count > ?3`;
+  SELECT json_group_array(json_array(idx, start, count, size)) FROM page`;
 
 const entriesByIndex = `
   SELECT ${headerColumnsOf("it")}, it.data

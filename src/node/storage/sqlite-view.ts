@@ -16,6 +16,7 @@ import { toMetadataValue, toSegmentOf, traitsOf } from "./row.ts";
 import { EMPTIED } from "./schema.ts";
 import {
   batchesFrom,
+  checkRunsFrom,
   isKeyAnchor,
   lastBatchOf,
   lastRowOf,
@@ -87,7 +88,10 @@ export class SqliteView implements LogView {
 
   batchAt(log: LogId, seq: number): BatchPosition | null {
     const batch = readHeader(this.#sql, lastStartingBy, log, seq, this.#upTo);
-    if (batch === null || seq >= batch.start + batch.count) return this.#segmentAt(log, seq);
+    if (batch === null || seq >= batch.start + batch.count) {
+      if (batch !== null) checkRunsFrom(this.#sql, batch.idx);
+      return this.#segmentAt(log, seq);
+    }
     const { start, count, timestamp, bytes } = batch;
     return { start, count, timestamp, bytes };
   }

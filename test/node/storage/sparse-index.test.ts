@@ -4,6 +4,7 @@ import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../../src/core/log/types.ts";
 import { type Index, toIndex } from "../../../src/core/raft/types.ts";
+import { isFault } from "../../../src/node/storage/contract.ts";
 import { RUN_GAP_MAX, RUN_SPAN } from "../../../src/node/storage/sparse-index.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
 import { appendTo, begun, everything, lastIndex, persist, run } from "./fixture.ts";
@@ -188,26 +189,47 @@ it("forms no runs if a log's rows are far apart", () => {
   expect(new Set(batches.flatMap((row) => [row.run, row.producer_run]))).toEqual(new Set([0]));
 });
 
-describe("damage does not hide a row that has no index entry", () => {
-  function damaged(write: Write, column: string) {
-    const replica = new Replica();
-    replica.write([write], 5);
-    replica.database.sql.exec(`UPDATE entries SET ${column} = coalesce(${column}, 0) + 1 WHERE idx = 6`);
-    return replica.storage.view(everything);
-  }
+describe("a wrong value in a row that has no index entry", () => {
   const log = toIndex(1);
+  const page = { log, from: toSeq(0), until: toSeq(6), recordsMax: 9, bytesMax: 9_000, upTo: everything };
+  const reads = [0, 1, 2, 3, 4, 5].flatMap((seq): ((storage: SqliteStorage) => unknown)[] => [
+    (storage) => storage.batchEntries({ ...page, from: toSeq(seq) }),
+    (storage) => storage.batchEntries({ ...page, recordsMax: seq + 1 }),
+    (storage) => storage.view(everything).batchAt(log, seq),
+    (storage) => storage.view(everything).batch(log, "p", 0, seq),
+  ]);
+  reads.push(
+    (storage) => storage.view(everything).tail(log),
+    (storage) => storage.view(everything).lastBatch(log, "p"),
+    (storage) => storage.view(everything).metadata(log, "p"),
+  );
+  const replica = new Replica();
+  replica.write([{ ...produce, kind: "set" }, produce], 6);
+  const unindexed = scan(replica.database.sql).filter((row) => (row.run ?? 0) < 0);
 
-  it.each(["log", "run", "start", "key"])("the last batch of a log, with a wrong %s", (column) => {
-    expect(() => damaged(produce, column).tail(log)).toThrow("entry 6 is damaged");
-  });
+  function expectNoWrongResult(storage: SqliteStorage): void {
+    for (const read of reads) {
+      try {
+        expect(read(storage)).toEqual(read(replica.storage));
+      } catch (error) {
+        if (!isFault(error, "damaged")) throw error;
+      }
+    }
+  }
 
-  it.each(["log", "producer", "producer_run", "producer_seq"])("a producer's, with a wrong %s", (column) => {
-    expect(() => damaged(produce, column).lastBatch(log, "p")).toThrow("entry 6 is damaged");
-  });
-
-  it.each(["log", "run", "key", "removes"])("the last version of a key, with a wrong %s", (column) => {
-    expect(() => damaged({ ...produce, kind: "set" }, column).metadata(log, "p")).toThrow(
-      "entry 6 is damaged",
-    );
+  const columns = ["log", "start", "count", "previous", "run", "key", "removes"];
+  it.each([...columns, "producer", "producer_run", "producer_seq"])("misleads no read: %s", (column) => {
+    expect(unindexed).toHaveLength(8);
+    for (const { idx } of unindexed) {
+      for (const change of [-2, -1, 1, 32]) {
+        const database = replica.database.copy();
+        database.sql.exec(
+          `UPDATE entries SET ${column} = coalesce(${column}, 0) + ? WHERE idx = ?`,
+          change,
+          idx,
+        );
+        expectNoWrongResult(new SqliteStorage(database));
+      }
+    }
   });
 });
