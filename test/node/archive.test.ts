@@ -107,10 +107,10 @@ it("a leader without peers sets no alarm in the past while it waits for the buck
 });
 
 describe("old records", () => {
-  it("are not archived past a row that the leader has lost", () => {
-    const node = new Archived([createCommand("a"), ...batches("a", 20)], { ...archive, blockBytes: 10_000 });
-    node.leader.host.database.sql.exec("DELETE FROM entries WHERE start = 22");
-    expect(node.rest().archived("a")).toBeLessThanOrEqual(22);
+  it.each([4, 6])("are not archived past record %i, if the leader has lost its row", (start) => {
+    const node = new Archived([createCommand("a"), ...batches("a", 40)], { ...archive, blockBytes: 10_000 });
+    node.leader.host.database.sql.exec("DELETE FROM entries WHERE start = ?", start);
+    expect(node.rest().archived("a")).toBeLessThanOrEqual(start);
   });
 
   it("go into segments of about the size that is set, also if their entries are far larger than they are", () => {

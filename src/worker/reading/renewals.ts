@@ -3,9 +3,9 @@ import { Problem } from "../../protocol/http/problem.ts";
 
 /**
  * For this share of a time to live, a renewal covers the later pages of its request. A page waits for at most
- * half of that time, so the reader has a quarter left to ask again.
+ * half of the time to live, so the reader has 40 % of it left to ask again.
  */
-const coveredShare = 0.25;
+const coveredShare = 0.1;
 
 /**
  * Decides which pages of one request renew their log's time to live. A renewal is a replicated write. If each
