@@ -6,38 +6,10 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Ballast } from "../../src/node/storage/database.ts";
-import { defaultDiscovery, type NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
+import { testOptions as plainOptions } from "../simulation/scripted/world.ts";
 import { answersOf, FakeHost } from "./fake-host.ts";
 import { appendTo } from "./storage/fixture.ts";
-
-const plainOptions: NodeOptions = {
-  electionTimeoutMs: 1_000,
-  heartbeatMs: 100,
-  pingMs: 500,
-  writesForReads: false,
-  checkQuorum: true,
-  sleepAfterMs: 0,
-  inflightMax: 4,
-  appendBytesMax: 10_000,
-  uncommittedBytesMax: 8_000,
-  requestsMax: 8,
-  readersMax: 4,
-  tenantQuota: 0.25,
-  trailingEntries: 1_000,
-  trailingBytes: 1_000_000,
-  obsoleteRowsMax: 100,
-  storageBytesMax: 1_000_000_000,
-  leaderRegions: [],
-  followWriters: true,
-  writers: { windowMs: 1_000, windows: 3, share: 0.6, appendsMin: 4, coolDownMs: 5_000 },
-  archive: {
-    rule: { afterBytes: null, afterAgeMs: null },
-    ...{ segmentBytes: 100, blockBytes: 50, scanMs: 100, retryMs: 1_000, orphanScanMs: 10_000 },
-  },
-  discovery: defaultDiscovery,
-  split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
-};
 
 export { plainOptions as options };
 export const create: Request = { kind: "command", command: createCommand("a") };

@@ -79,12 +79,13 @@ export class SplitWorld implements Surroundings {
     repeat(this, everyMs, act);
   }
 
-  async runUntil(isOver: () => boolean): Promise<void> {
+  /** `step` runs the next event, and returns false if there is none. */
+  async runUntil(isOver: () => boolean, step = () => this.scheduler.step()): Promise<void> {
     do {
       if (!this.#hasResolved) continue;
       await setImmediate();
       this.#hasResolved = false;
       if (this.#errors.length > 0) throw this.#errors[0];
-    } while (!isOver() && this.scheduler.step());
+    } while (!isOver() && step());
   }
 }

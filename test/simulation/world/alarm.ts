@@ -10,6 +10,8 @@ const overdueMax = 50;
 
 /** The one alarm of an object, as the platform keeps it. It outlives a crash. It may fire late, twice, or never. */
 export class Alarm {
+  /** While this is set, only `fire` fires it. */
+  isManual = false;
   readonly #world: Surroundings;
   readonly #clock: WallClock;
   readonly #fire: () => void;
@@ -37,6 +39,18 @@ export class Alarm {
     this.#arm(Math.max(alarmMsMin, ms + this.#error()), at);
   }
 
+  /** The platform forgets it. */
+  clear(): void {
+    this.#set?.timer.cancel();
+    this.#set = null;
+  }
+
+  /** Fires it now, whether or not it is due. */
+  fire(): void {
+    this.clear();
+    this.#fire();
+  }
+
   /** An alarm that was being handled may be tried again. An alarm that has not fired yet survives. */
   crash(downMs: number): void {
     this.#notBefore = this.#world.scheduler.now + downMs;
@@ -55,6 +69,7 @@ export class Alarm {
   }
 
   #due(): void {
+    if (this.isManual) return;
     const { random, plan, scheduler, healed, coverage } = this.#world;
     this.#set = null;
     if (scheduler.now < this.#notBefore) {

@@ -16,7 +16,7 @@ const spare: UnsyncedDatabase[] = [];
 
 /** A node's database. What is written is visible at once, and on disk when the output gate says so. */
 export abstract class BaseDisk {
-  protected readonly database = spare.pop() ?? newDatabase();
+  readonly database = spare.pop() ?? newDatabase();
   /** The last unit that is on disk. */
   durableUnit = this.database.written;
 

@@ -1,5 +1,6 @@
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
@@ -25,12 +26,13 @@ export type Input = (node: Node) => void;
  */
 export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
   handlers = noHandlers;
-  readonly ballast = null;
+  ballast: Host["ballast"] = null;
   readonly name: string;
   readonly disk: Disk;
   readonly faults: DiskFaults;
-  readonly archive: ObjectStore | null;
+  archive: ObjectStore | null;
   readonly clock: WallClock;
+  readonly alarm: Alarm;
   readonly trace: RaftTrace | null;
   /** Counts the instances of the object in memory. */
   instance = 0;
@@ -40,7 +42,6 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   protected readonly haunting: Haunting;
   readonly #world: Surroundings;
   readonly #gate: OutputGate;
-  readonly #alarm: Alarm;
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
 
@@ -53,7 +54,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.disk = createDisk(this.faults);
     this.haunting = new Haunting(world);
     this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
-    this.#alarm = new Alarm(world, this.clock, () => this.#fire());
+    this.alarm = new Alarm(world, this.clock, () => this.#fire());
     this.#nodeAlarm = this.#loadAlarm();
     const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
     this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
@@ -81,7 +82,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   get hasAlarm(): boolean {
-    return this.#alarm.at !== null;
+    return this.alarm.at !== null;
   }
 
   /** Runs one event in the node. Nothing happens while the machine is down. */
@@ -123,7 +124,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.forget();
     this.disk.crash(Math.min(kept, this.disk.unsyncedUnits));
     this.#downUntil = this.#world.scheduler.now + downMs;
-    this.#alarm.crash(downMs);
+    this.alarm.crash(downMs);
   }
 
   /**
@@ -153,7 +154,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.faults.heal();
     this.haunting.end();
     this.clock.heal();
-    this.#alarm.heal();
+    this.alarm.heal();
   }
 
   now(): number {
@@ -165,7 +166,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   /** The bootstrap record misses all changes of members. See `recordedId` in `splits/isolate.ts`. */
-  updateBootstrapRecord(): void {}
+  updateBootstrapRecord(_id: NodeId): void {}
 
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance,
@@ -234,8 +235,8 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   #loadAlarm(): NodeAlarm {
-    const alarm = new NodeAlarm((at) => this.#alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
-    alarm.loaded(this.#alarm.at);
+    const alarm = new NodeAlarm((at) => this.alarm.set(at), this.#world.plan.clock.alarmLostAfterMs);
+    alarm.loaded(this.alarm.at);
     return alarm;
   }
 }

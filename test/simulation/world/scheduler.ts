@@ -32,6 +32,12 @@ export class Scheduler {
     return timer;
   }
 
+  /** When the next timer runs. Infinity if there is none. */
+  get nextAt(): number {
+    while (this.#heap[0]?.run === null) this.#pop();
+    return this.#heap[0]?.at ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Runs the next timer. False if there is none. */
   step(): boolean {
     let timer = this.#pop();

@@ -1,0 +1,107 @@
+import type { Message } from "../../../src/core/raft/messages.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
+import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Frame } from "../cluster/socket.ts";
+import type { Machine, Terms, Wire } from "../splits/machine.ts";
+import { BaseNetwork } from "../world/base-network.ts";
+import { Bucket } from "../world/bucket.ts";
+import type { ScriptedMachine } from "./machine.ts";
+import type { ScriptedWorld } from "./world.ts";
+
+/** Whether a call or its answer gets from one node to another. A forwarded request has no messages. */
+export type Filter = (from: string, to: string, messages: readonly Message[]) => boolean;
+
+/** How much longer than its time limit a caller waits, so that the node's own timeout comes first, ms. */
+const graceMs = 10;
+
+/** A network that only fails where a test says so. Null stands for a Worker, or for the test itself. */
+export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire {
+  /** What does not pass is lost, and its caller times out. Only applies between nodes. */
+  passes: Filter = () => true;
+  /** The one-way delay between nodes with different ids, which are in different regions. */
+  latencyMs = 0;
+  /** The calls and answers between nodes that wait for the test to deliver them. Null: none have to. */
+  held: ((passes: Filter) => void)[] | null = null;
+  readonly bucket: Bucket;
+  /** A test makes its own assertions. */
+  readonly oracle = { asked: () => () => {}, committed: () => {}, left: () => {} };
+  readonly #world: ScriptedWorld;
+  readonly #machine: (name: string) => ScriptedMachine;
+
+  constructor(world: ScriptedWorld, machine: (name: string) => ScriptedMachine) {
+    super(world, null);
+    this.bucket = new Bucket(world);
+    this.#world = world;
+    this.#machine = machine;
+  }
+
+  stepped(): void {}
+
+  send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
+    const to = this.#machine(`${from.shard}/${id}`);
+    const timer = this.#world.scheduler.after(this.#world.timeoutMs, failed);
+    const respond = (answers: readonly Message[]): void =>
+      this.#carry(to, from, answers, () => {
+        timer.cancel();
+        if (answers.length > 0) from.receive(answers, () => {});
+      });
+    this.#carry(from, to, messages, () => {
+      if (to.isUp) return to.receive(messages, respond);
+      timer.cancel();
+      failed();
+    });
+  }
+
+  /** Calls `done` once: with null if the node is stopped, crashes, or does not answer in time. */
+  call(
+    from: Machine | null,
+    { shard, id }: Pick<NodeAddress, "shard" | "id">,
+    request: Request,
+    { timeoutMs, mayForward, knownIndex }: Terms,
+    done: (reply: DatedReply | null) => void,
+  ): void {
+    const to = this.#machine(`${shard}/${id}`);
+    const settle = this.firstReply<DatedReply | null>(timeoutMs + graceMs, done);
+    const respond = (reply: DatedReply | null): void => {
+      to.openCalls.delete(fail);
+      this.#carry(to, from, [], () => settle(reply));
+    };
+    const fail = (): void => respond(null);
+    this.#carry(from, to, [], () => {
+      if (!to.isUp) return settle(null);
+      const arrivedAt = to.now();
+      to.openCalls.add(fail);
+      to.request(request, timeoutMs, mayForward, (answer, node) => {
+        const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
+        respond({ answer, members, arrivedAt, shards: node.identity?.shards });
+      });
+    });
+  }
+
+  /** One direction of a WebSocket, for `SocketHost`. */
+  connection(_from: Machine | null, _to: Machine | null, arrive: (frame: Frame) => void) {
+    return (frame: Frame): void => void this.#world.after(0, () => arrive(frame));
+  }
+
+  /** What a node had in flight to other nodes is lost when it stops. */
+  protected isCut(from: Machine | null, to: Machine | null): boolean {
+    return from !== null && to !== null && !from.isUp;
+  }
+
+  protected drawLatencyMs(): number {
+    return 0;
+  }
+
+  #carry(from: Machine | null, to: Machine | null, messages: readonly Message[], arrive: () => void): void {
+    if (from === null || to === null) {
+      this.travel(from, to, arrive);
+      return;
+    }
+    const deliver = (passes: Filter): void => {
+      if (!this.isCut(from, to) && passes(from.name, to.name, messages)) arrive();
+    };
+    if (this.held !== null) this.held.push(deliver);
+    else this.travel(from, to, () => deliver(this.passes), from.id === to.id ? 0 : this.latencyMs);
+  }
+}

@@ -1,0 +1,67 @@
+import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { drawSplitPlan } from "../splits/plan.ts";
+import { SplitWorld } from "../splits/world.ts";
+import { Random } from "../world/random.ts";
+
+/** Round times, and limits that a test can reach with a few requests. Nodes don't sleep. */
+export const testOptions: NodeOptions = {
+  electionTimeoutMs: 1_000,
+  heartbeatMs: 100,
+  pingMs: 500,
+  writesForReads: false,
+  checkQuorum: true,
+  sleepAfterMs: 0,
+  inflightMax: 4,
+  appendBytesMax: 10_000,
+  uncommittedBytesMax: 8_000,
+  requestsMax: 8,
+  readersMax: 4,
+  tenantQuota: 0.25,
+  trailingEntries: 1_000,
+  trailingBytes: 1_000_000,
+  obsoleteRowsMax: 100,
+  storageBytesMax: 1_000_000_000,
+  leaderRegions: [],
+  followWriters: true,
+  writers: { windowMs: 1_000, windows: 3, share: 0.6, appendsMin: 4, coolDownMs: 5_000 },
+  archive: {
+    rule: { afterBytes: null, afterAgeMs: null },
+    segmentBytes: 100,
+    blockBytes: 50,
+    scanMs: 100,
+    retryMs: 1_000,
+    orphanScanMs: 10_000,
+  },
+  discovery: defaultDiscovery,
+  split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
+};
+
+class NoChance extends Random {
+  override float(): number {
+    return 0.5;
+  }
+}
+
+/** The simulator's world without chance: clocks are exact, disks take no time, and nothing fails by itself. */
+export class ScriptedWorld extends SplitWorld {
+  override readonly random: Random = new NoChance(0);
+  override healed = true;
+
+  constructor(options: NodeOptions, regions: readonly string[]) {
+    // A healed world ignores the plan's rates of faults, so any seed will do for those.
+    const plan = drawSplitPlan(0);
+    super(0, false, {
+      ...plan,
+      options,
+      regions,
+      nodes: regions.length,
+      shards: 1,
+      hasRelays: false,
+      decay: null,
+      archive: { ...plan.archive, isThere: false },
+      disk: { ...plan.disk, syncMsMin: 0, syncMsMax: 0 },
+      clock: { ...plan.clock, drift: 0, jumpMsMax: 0, alarmLostAfterMs: 2_000 },
+      nemesis: { ...plan.nemesis, downMsMax: 0 },
+    });
+  }
+}
