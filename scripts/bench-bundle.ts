@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { compatibilityDate } from "../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../src/tools/local/manifest.ts";
 import { startRuntime } from "../src/tools/local/runtime.ts";
 import { median } from "./bench/statistics.ts";
 import { runProgram } from "./options.ts";
@@ -27,7 +27,7 @@ const workers = {
 };
 
 function bundled(cwd: string, ...flags: readonly string[]): string {
-  const options = ["--dry-run", "--name=bench", `--compatibility-date=${compatibilityDate}`, "--outdir=out"];
+  const options = ["--dry-run", "--name=bench", `--compatibility-date=${COMPATIBILITY_DATE}`, "--outdir=out"];
   execFileSync("wrangler", ["deploy", "worker.js", ...options, ...flags], { cwd });
   return readFileSync(join(cwd, "out/worker.js"), "utf8");
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Leadership } from "../src/client/cluster.ts";
 import { Connection } from "../src/client/connection.ts";
 import { readLines } from "../src/client/reading.ts";
-import { appendBatches, batchesOf, nothing } from "../src/tools/cli/files/append-batches.ts";
+import { appendBatches, batchesOf, emptyTotal } from "../src/tools/cli/files/append-batches.ts";
 import { inputsOf, recordsIn } from "../src/tools/cli/files/inputs.ts";
 import { shown } from "../src/tools/cli/files/write-out.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
@@ -65,7 +65,7 @@ async function appendCrashing(url: string, file: string, lines: number, crashes:
   const crashed: Promise<Leadership>[] = [];
   const startedAt = performance.now();
   const target = { connection: new Connection({ url }), log: LOG, id: "check" };
-  let total = nothing;
+  let total = emptyTotal;
   for await (total of appendBatches(batchesOf(recordsIn(await inputsOf([file]), "lines"), false), target))
     if (crashed.length < crashes && total.records >= interval * (crashed.length + 1))
       crashed.push(crashLeader(url));

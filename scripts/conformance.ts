@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { shardsMax } from "../src/core/log/slot.ts";
+import { SHARDS_MAX } from "../src/core/log/slot.ts";
 import { withCluster } from "../src/tools/local/cluster.ts";
 import { attempt, currentLeader, moveLeadership, Platform } from "../src/tools/local/requests.ts";
 import { shardsNow, widestOf } from "../test/chaos/world/shards.ts";
@@ -24,7 +24,7 @@ how many of its tests passed. Exits with 1 if one failed.
 
   --disturb     Moves leadership to another node every two seconds
   --shards N    The cluster has N shards (default 1). --disturb reaches only the first
-  --splits      Splits a shard every two seconds, until there are ${shardsMax}
+  --splits      Splits a shard every two seconds, until there are ${SHARDS_MAX}
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
   --help        Show this`;
 
@@ -43,8 +43,8 @@ await runProgram(USAGE, async () => {
     await runSuite(urlOption(values.url));
     return;
   }
-  if (values.splits && values.shards === String(shardsMax))
-    throw new UsageError(`--splits needs fewer than ${shardsMax} shards`);
+  if (values.splits && values.shards === String(SHARDS_MAX))
+    throw new UsageError(`--splits needs fewer than ${SHARDS_MAX} shards`);
   const vars = { TIMBERLINE_SHARDS: String(shardsOption(values.shards)) };
   const directory = await mkdtemp(join(tmpdir(), "timberline-conformance-"));
   try {
@@ -107,7 +107,7 @@ async function moveLeader(url: string, over: AbortSignal): Promise<string> {
 async function splitShards(url: string, over: AbortSignal): Promise<string> {
   const first = await shardsNow(url);
   let shards = first;
-  while (shards.length < shardsMax && (await isDue(over))) {
+  while (shards.length < SHARDS_MAX && (await isDue(over))) {
     shards = await shardsNow(url);
     await attempt(new URL(`/v1/cluster/shards/${widestOf(shards).id}/splits`, url), { method: "POST" }, over);
   }

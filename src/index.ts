@@ -15,5 +15,5 @@ export { client } from "./worker/own-client.ts";
 export { scheduled } from "./worker/scheduled.ts";
 export type { FollowedLog } from "./worker/service.ts";
 export { TimberlineService } from "./worker/service.ts";
-export { type TimberlineOptions, timberline } from "./worker/timberline.ts";
+export { type ServerOptions, timberline } from "./worker/timberline.ts";
 export { default } from "./worker.ts";

@@ -3,7 +3,7 @@ import {
   clusterProblems,
   isProblemName,
   logProblems,
-  type ProblemKind,
+  type ProblemDefinition,
   type ProblemName,
   problemTable,
   sessionProblems,
@@ -31,7 +31,7 @@ function chapter(title: string, names: readonly string[]): string {
 }
 
 function section(name: ProblemName): string {
-  const { status, title, description, retryAfterS }: ProblemKind = problemTable[name];
+  const { status, title, description, retryAfterS }: ProblemDefinition = problemTable[name];
   const next = leavesOpen({ kind: name }) ? ", may have happened" : retryAfterS ? ", try again" : "";
   return `### ${name}\n\n**${title}** (${status}${next}). ${withLinks(description)}`;
 }

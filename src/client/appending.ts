@@ -1,4 +1,4 @@
-import { type Call, type Connection, logPath, type Query } from "./connection.ts";
+import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import type { Signalled } from "./options.ts";
 
@@ -36,7 +36,7 @@ const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
 };
 
 /** These options under the names of the API: for the query of a request, and for a message of a session. */
-export function apiTerms(terms: AppendTerms): Query {
+export function apiTerms(terms: AppendTerms): QueryParameters {
   return Object.fromEntries(
     Object.entries(apiNames).map(([name, api]) => [api, terms[name as keyof AppendTerms]]),
   );
@@ -64,7 +64,7 @@ export interface Appended {
   readonly created?: true | undefined;
 }
 
-interface Sending extends AppendTerms, Pick<Call, "history" | "signal"> {
+interface Sending extends AppendTerms, Pick<ApiCall, "history" | "signal"> {
   /** Later batches may have other forms of records than this one, so a new log gets no media type. */
   readonly isMixed?: boolean | undefined;
 }
@@ -77,7 +77,7 @@ export async function appendBatch(
   connection: Connection,
   log: string,
   records: readonly string[],
-  producer: ProducerBatch,
+  producer: BatchNumber,
   { signal, history, isMixed, ...terms }: Sending,
 ): Promise<Appended> {
   const untyped = isMixed ? "untyped" : undefined;
@@ -114,7 +114,7 @@ export async function appendBatch(
 }
 
 /** A batch's number among its producer's batches. A log recognizes a retry by it. */
-export interface ProducerBatch {
+export interface BatchNumber {
   readonly id: string;
   readonly epoch: number;
   readonly seq: number;
@@ -126,9 +126,9 @@ export interface ProducerBatch {
  */
 export class ProducerPool {
   /** The producers without an append in flight, each with the number of its next batch. */
-  #free: ProducerBatch[] = [];
+  #free: BatchNumber[] = [];
 
-  async run<T>(append: (batch: ProducerBatch) => Promise<T>): Promise<T> {
+  async run<T>(append: (batch: BatchNumber) => Promise<T>): Promise<T> {
     const batch = this.#free.pop() ?? { id: randomId(), epoch: 0, seq: 0 };
     try {
       const result = await append(batch);

@@ -1,5 +1,5 @@
 import { lowered } from "../core/soft-invariant.ts";
-import { type Appended, type AppendTerms, type ProducerBatch, randomId } from "./appending.ts";
+import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
 import type { LogRecord } from "./codec.ts";
 
 /** How a producer gathers records into batches. */
@@ -25,20 +25,20 @@ export interface BatchingOptions {
 }
 
 /** The largest batch that the server takes. */
-const bytesMax = 1_048_576;
-const recordsMax = 1_000;
+const BYTES_MAX = 1_048_576;
+const RECORDS_MAX = 1_000;
 
 /** The memory that a record takes in addition to its text, roughly, bytes. */
-const recordCost = 200;
+const RECORD_COST = 200;
 /** The memory at which the backlog is full, bytes. It is more than a session can have in flight. */
-const memoryMax = 6_000_000;
+const MEMORY_MAX = 6_000_000;
 
 const notAscii = /[^\0-\x7f]/;
 const utf8 = new TextEncoder();
 
 /** The batches of a producer that have no outcome yet, in their order. The last batch takes records until it is sent. */
 export class Backlog {
-  readonly batches: Batch[] = [];
+  readonly batches: PendingBatch[] = [];
   #memory = 0;
   readonly #limits: Required<BatchingOptions>;
   readonly #wake: () => void;
@@ -46,18 +46,18 @@ export class Backlog {
 
   /** Calls `wake` when a batch is ready. */
   constructor(options: BatchingOptions, wake: () => void) {
-    const { lingerMs = 5, batchBytes = 262_144, batchRecords = recordsMax } = options;
+    const { lingerMs = 5, batchBytes = 262_144, batchRecords = RECORDS_MAX } = options;
     this.#limits = {
       lingerMs,
-      batchBytes: Math.min(batchBytes, bytesMax),
-      batchRecords: Math.min(batchRecords, recordsMax),
+      batchBytes: Math.min(batchBytes, BYTES_MAX),
+      batchRecords: Math.min(batchRecords, RECORDS_MAX),
     };
     this.#wake = wake;
   }
 
   /** Whether more records should wait. */
   get isFull(): boolean {
-    return this.#memory >= memoryMax;
+    return this.#memory >= MEMORY_MAX;
   }
 
   /** Adds a record, given as a JSON text. */
@@ -65,7 +65,7 @@ export class Backlog {
     const bytes = notAscii.test(record) ? utf8.encode(record).length : record.length;
     const batch = this.#batchFor(bytes);
     const position = batch.add(record, bytes);
-    this.#memory += bytes + recordCost;
+    this.#memory += bytes + RECORD_COST;
     batch.closesLog = closesLog;
     if (closesLog || batch.count === this.#limits.batchRecords) this.flush();
     else this.#timer ??= setTimeout(() => this.flush(), this.#limits.lingerMs);
@@ -82,9 +82,9 @@ export class Backlog {
   }
 
   /** Removes the first batch, once it has an outcome. */
-  shift(): Batch | undefined {
+  shift(): PendingBatch | undefined {
     const first = this.batches.shift();
-    const memory = first === undefined ? 0 : first.bytes + first.count * recordCost;
+    const memory = first === undefined ? 0 : first.bytes + first.count * RECORD_COST;
     this.#memory = lowered(this.#memory, memory, "the memory of a producer");
     if (this.batches.length === 0) this.#stopWaiting();
     return first;
@@ -95,13 +95,13 @@ export class Backlog {
     this.#timer = undefined;
   }
 
-  #batchFor(bytes: number): Batch {
+  #batchFor(bytes: number): PendingBatch {
     const { batchBytes, batchRecords } = this.#limits;
     const last = this.batches.at(-1);
     const hasRoom = last !== undefined && last.count < batchRecords && last.bytes + bytes <= batchBytes;
     if (hasRoom && !last.isSealed) return last;
     if (last?.isReady === false) this.flush();
-    const batch = new Batch();
+    const batch = new PendingBatch();
     this.batches.push(batch);
     return batch;
   }
@@ -111,7 +111,7 @@ export class Backlog {
 export type RecordPosition = Pick<LogRecord, "seq" | "timestamp">;
 
 /** Records of a producer that are appended together. */
-export class Batch {
+export class PendingBatch {
   /** The size of its records' JSON. */
   bytes = 0;
   /** The batch is full, or has waited long enough. */
@@ -192,10 +192,10 @@ export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
  * The log sees 1,000 epochs for each epoch of `ProducerIdentity`. So two producers that start together rarely collide, and each can still
  * raise its epoch.
  */
-const epochsEach = 1_000;
+const EPOCHS_EACH = 1_000;
 
 /** How many epochs a producer chooses from when it takes over: as many as a second has. */
-const takeOverEpochs = 1_000 * epochsEach;
+const TAKE_OVER_EPOCHS = 1_000 * EPOCHS_EACH;
 
 /** Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these batches. */
 export class Sequencer {
@@ -212,15 +212,15 @@ export class Sequencer {
       throw new TypeError(`"${name}" is not 1 to 255 visible ASCII characters without a comma.`);
     this.#identity = identity;
     this.#id = name;
-    this.#epoch = epoch * epochsEach + Math.floor(Math.random() * epochsEach);
+    this.#epoch = epoch * EPOCHS_EACH + Math.floor(Math.random() * EPOCHS_EACH);
   }
 
-  batch(at: number): ProducerBatch {
+  batch(at: number): BatchNumber {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
   /** The append options of a batch. `expectedSeq` applies only until a batch is stored: the other batches follow that one. */
-  terms(at: number, { closesLog }: Batch): AppendTerms {
+  terms(at: number, { closesLog }: PendingBatch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
     const isFirst = at === 0 && !this.#hasStored;
     return { fencingToken, expectedSeq: isFirst ? expectedSeq : undefined, close: closesLog || undefined };
@@ -243,7 +243,7 @@ export class Sequencer {
    * choose the next epoch. The log would take the batches of the second for retries of the first.
    */
   takeOver(epoch: number): void {
-    this.#epoch = epoch + Math.floor(Math.random() * takeOverEpochs);
+    this.#epoch = epoch + Math.floor(Math.random() * TAKE_OVER_EPOCHS);
     this.renew();
   }
 
@@ -252,7 +252,7 @@ export class Sequencer {
    * that begins now would get a lower epoch.
    */
   isOfPredecessor(epoch: number): boolean {
-    const newest = (Date.now() + 1) * epochsEach;
+    const newest = (Date.now() + 1) * EPOCHS_EACH;
     return this.#identity.epoch === undefined && !this.#hasStored && epoch > newest;
   }
 }

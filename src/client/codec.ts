@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import type { Call } from "./connection.ts";
+import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
 
@@ -90,7 +90,7 @@ export interface WireSnapshot extends Omit<Snapshot, "isSnapshot" | "bytes"> {
 }
 
 /** The body that saves a snapshot. Throws a `TypeError` unless the value has exactly one form. */
-export function encodeSnapshot(value: SnapshotInput): Required<Pick<Call, "headers" | "body">> {
+export function encodeSnapshot(value: SnapshotInput): Required<Pick<ApiCall, "headers" | "body">> {
   const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
   const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
   return { headers: { "Content-Type": type }, body: bytes ?? data ?? JSON.stringify(json) };
@@ -220,13 +220,13 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
 }
 
 /** The most arguments in one call of `String.fromCharCode`. All runtimes allow this many. */
-const pieceLength = 8_192;
+const PIECE_LENGTH = 8_192;
 
 /** Base64 (RFC 4648 §4). */
 export function toBase64(bytes: Uint8Array): string {
   let text = "";
-  for (let at = 0; at < bytes.length; at += pieceLength)
-    text += String.fromCharCode(...bytes.subarray(at, at + pieceLength));
+  for (let at = 0; at < bytes.length; at += PIECE_LENGTH)
+    text += String.fromCharCode(...bytes.subarray(at, at + PIECE_LENGTH));
   return btoa(text);
 }
 

@@ -1,23 +1,23 @@
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
-  type Answer,
-  answerTo,
-  type Failure,
+  type AttemptFailure,
+  type BufferedResponse,
   failureIn,
+  fetchBuffered,
   isConclusive,
   unanswered,
   unread,
 } from "./failure.ts";
 import type { TimberlineOptions } from "./options.ts";
-import { backoffMs, pause, within } from "./pause.ts";
+import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
-const attemptMs = 15_000;
+const ATTEMPT_MS = 15_000;
 /** The slowest upload that an attempt waits for, bytes per ms. The server allows the same rate for its largest body. */
-const uploadRate = 32;
-const retryForMs = 60_000;
+const UPLOAD_RATE = 32;
+const RETRY_FOR_MS = 60_000;
 /** The most items in one page of a list. */
-const listedMax = 1_000;
+const LISTED_MAX = 1_000;
 
 /**
  * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their `Request`
@@ -25,27 +25,27 @@ const listedMax = 1_000;
  */
 const freshAnswers: RequestInit = "cache" in Request.prototype ? { cache: "no-store" } : {};
 
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /** The attempts of a write so far. */
-export interface History {
+export interface AttemptHistory {
   /** An attempt got no answer, so the write may have happened. */
   isUncertain: boolean;
 }
 
-export interface Call {
+export interface ApiCall {
   /** The default is `GET`. */
   readonly method?: string;
   /** The path below `/v1/`, such as `logs/orders`. With a leading slash it is below the address itself. */
   readonly path: string;
-  readonly query?: Query;
+  readonly query?: QueryParameters;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly signal?: AbortSignal | undefined;
   /** Whether sending the request twice has the same effect as sending it once. Then it can be sent again after a lost answer. */
   readonly isRepeatable?: boolean;
   /** Whether an earlier attempt of this write may have happened. The connection keeps it up to date. */
-  readonly history?: History | undefined;
+  readonly history?: AttemptHistory | undefined;
   /** How long the server may wait before it answers, ms. */
   readonly waitMs?: number;
   /** Replaces the client's option of this name. */
@@ -53,7 +53,7 @@ export interface Call {
 }
 
 /** A request whose body and answer are JSON. */
-interface JsonCall extends Omit<Call, "method" | "path" | "body"> {
+interface JsonCall extends Omit<ApiCall, "method" | "path" | "body"> {
   /** The body, in the names of the API. */
   readonly json?: object | undefined;
 }
@@ -89,7 +89,7 @@ export class Connection {
     this.#index = Math.max(this.#index, index);
   }
 
-  url(path: string, query: Query = {}): string {
+  url(path: string, query: QueryParameters = {}): string {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const search = new URLSearchParams(
       Object.fromEntries(given.map(([name, value]) => [name, String(value)])),
@@ -98,7 +98,7 @@ export class Connection {
   }
 
   /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */
-  json<T>(call: Call): Promise<T> {
+  json<T>(call: ApiCall): Promise<T> {
     return this.request(call, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
   }
 
@@ -119,7 +119,7 @@ export class Connection {
   ): AsyncGenerator<Item, void, undefined> {
     let cursor: string | undefined;
     do {
-      const call = { query: { limit: listedMax, ...query, cursor }, signal };
+      const call = { query: { limit: LISTED_MAX, ...query, cursor }, signal };
       const page = await this.ask<Readonly<Record<string, unknown>>>("GET", path, call);
       yield* page[name] as readonly Item[];
       cursor = (page.cursor as string | null) ?? undefined;
@@ -130,7 +130,7 @@ export class Connection {
    * Sends a request, and returns the answer as `read` parses it. Throws `TimberlineError` or the signal's reason. If a write may
    * have happened, the error is an `OutcomeUnknownError`.
    */
-  async request<T>(call: Call, read: (answer: Answer) => T): Promise<T> {
+  async request<T>(call: ApiCall, read: (answer: BufferedResponse) => T): Promise<T> {
     this.#requireRoot();
     const { history = { isUncertain: false }, signal } = call;
     try {
@@ -142,7 +142,7 @@ export class Connection {
   }
 
   /** The request with this bearer token. Throws a `TypeError` if a header can't be sent. */
-  requestOf({ method = "GET", headers, body }: Call, token: string | undefined): RequestInit {
+  requestOf({ method = "GET", headers, body }: ApiCall, token: string | undefined): RequestInit {
     return {
       method,
       headers: new Headers({
@@ -157,21 +157,21 @@ export class Connection {
   }
 
   /** Sends a request once, and returns the answer as it is. Rejects if no answer comes. */
-  async send({ path, query }: Call, request: RequestInit, signal: AbortSignal): Promise<Response> {
+  async send({ path, query }: ApiCall, request: RequestInit, signal: AbortSignal): Promise<Response> {
     const { fetch: send = (url, init) => fetch(url, init) } = this.options;
-    return within(Promise.resolve(send(this.url(path, query), { ...request, signal })), signal);
+    return unlessAborted(Promise.resolve(send(this.url(path, query), { ...request, signal })), signal);
   }
 
   /** The bearer token; undefined: there is none. */
   async token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
     const { token } = this.options;
-    return typeof token === "function" ? within(Promise.resolve(token(refused)), signal) : token;
+    return typeof token === "function" ? unlessAborted(Promise.resolve(token(refused)), signal) : token;
   }
 
-  async #retry<T>(call: Call, history: History, read: (answer: Answer) => T): Promise<T> {
+  async #retry<T>(call: ApiCall, history: AttemptHistory, read: (answer: BufferedResponse) => T): Promise<T> {
     const { signal } = call;
     const isRead = (call.method ?? "GET") === "GET";
-    const deadline = performance.now() + (call.retryForMs ?? this.options.retryForMs ?? retryForMs);
+    const deadline = performance.now() + (call.retryForMs ?? this.options.retryForMs ?? RETRY_FOR_MS);
     let refusedToken: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const token = await this.token(signal, refusedToken);
@@ -198,18 +198,18 @@ export class Connection {
   }
 
   async #attempt<T>(
-    call: Call,
+    call: ApiCall,
     request: RequestInit,
     attempt: number,
-    read: (answer: Answer) => T,
-  ): Promise<{ readonly value: T } | Failure> {
+    read: (answer: BufferedResponse) => T,
+  ): Promise<{ readonly value: T } | AttemptFailure> {
     const { method = "GET", path, query, body = "", signal, waitMs = 0 } = call;
     const startedAt = performance.now();
-    let answer: Answer | null = null;
-    let result: { readonly value: T } | Failure;
+    let answer: BufferedResponse | null = null;
+    let result: { readonly value: T } | AttemptFailure;
     try {
-      const patienceMs = attemptMs + waitMs + body.length / uploadRate;
-      answer = await answerTo((ended) => this.send(call, request, ended), patienceMs, signal);
+      const patienceMs = ATTEMPT_MS + waitMs + body.length / UPLOAD_RATE;
+      answer = await fetchBuffered((ended) => this.send(call, request, ended), patienceMs, signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {

@@ -4,10 +4,10 @@ import type { LogRecord } from "./codec.ts";
 import type { Consumer } from "./consumer.ts";
 import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { type Duration, toMs } from "./options.ts";
-import { backoffMs, pause, within } from "./pause.ts";
+import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
 /** The shortest lease, ms. A shorter lease could end before the server's answer arrives. */
-const leaseMsMin = 1_000;
+const LEASE_MS_MIN = 1_000;
 
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
@@ -56,7 +56,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   async *[Symbol.asyncIterator](): AsyncGenerator<LogRecord<Json>, void, undefined> {
     const { lease: time = "30s", signal } = this.#options;
     const ms = toMs(time);
-    if (!(ms >= leaseMsMin)) throw new TypeError(`A lease of ${ms} ms is too short. "30s" is 30 seconds.`);
+    if (!(ms >= LEASE_MS_MIN)) throw new TypeError(`A lease of ${ms} ms is too short. "30s" is 30 seconds.`);
     for (let hasWorked = false; ; hasWorked = true) {
       const lease = new Lease(this.#consumer, ms, signal);
       this.#lease = lease;
@@ -90,12 +90,12 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 }
 
-/** The position is stored every `saveMs`, or after `unsavedMax` records. */
-const saveMs = 1_000;
-const unsavedMax = 1_000;
+/** The position is stored every `SAVE_MS`, or after `UNSAVED_MAX` records. */
+const SAVE_MS = 1_000;
+const UNSAVED_MAX = 1_000;
 
 /** How long the end of the work may wait for an answer, ms. */
-const endMs = 5_000;
+const END_MS = 5_000;
 
 /** The abort reason of a lease that has ended without a fault. */
 const takenOver = new Error("Another worker has taken the lease.");
@@ -141,7 +141,7 @@ class Lease {
       try {
         const position = await this.#write(this.#ms, this.signal);
         this.#next = this.#position = this.#saved = position;
-        this.#timer = setInterval(() => this.#keep(), Math.min(saveMs, this.#ms / 6));
+        this.#timer = setInterval(() => this.#keep(), Math.min(SAVE_MS, this.#ms / 6));
         return position;
       } catch (error) {
         // The write may have taken the lease despite the error. So `end` must give it back.
@@ -159,7 +159,7 @@ class Lease {
 
   /** Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has ended. */
   async deliver(seq: number): Promise<void> {
-    while (Date.now() >= this.#until) await within(this.#save(this.#ms), this.signal);
+    while (Date.now() >= this.#until) await unlessAborted(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
     this.#next = seq + 1;
   }
@@ -167,7 +167,7 @@ class Lease {
   /** Notes that the current record and all before it are done. */
   done(): void {
     this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
-    if (this.#unsaved >= unsavedMax) void this.#save(this.#ms);
+    if (this.#unsaved >= UNSAVED_MAX) void this.#save(this.#ms);
   }
 
   /**
@@ -178,7 +178,7 @@ class Lease {
     if (this.#position === undefined) return false;
     this.done();
     try {
-      while (this.#unsaved > 0) await within(this.#save(this.#ms), this.signal);
+      while (this.#unsaved > 0) await unlessAborted(this.#save(this.#ms), this.signal);
       return true;
     } catch (error) {
       if (error === takenOver) return false;
@@ -189,7 +189,7 @@ class Lease {
   /** Stores the position and gives the lease back, unless the lease has ended. */
   async end(): Promise<void> {
     clearInterval(this.#timer ?? 0);
-    const leftMs = Math.min(this.#until - Date.now(), endMs);
+    const leftMs = Math.min(this.#until - Date.now(), END_MS);
     const timer = setTimeout(() => this.#ended.abort(takenOver), Math.max(leftMs, 0));
     while (this.#saving !== null) await this.#saving;
     if (leftMs > 0) await this.#save(0);

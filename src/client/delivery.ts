@@ -1,13 +1,19 @@
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
-import { Backlog, type Batch, type BatchingOptions, type ProducerIdentity, Sequencer } from "./backlog.ts";
+import {
+  Backlog,
+  type BatchingOptions,
+  type PendingBatch,
+  type ProducerIdentity,
+  Sequencer,
+} from "./backlog.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
-import { Heartbeat, ping, Socket, webSocketOf } from "./socket.ts";
+import { Heartbeat, PING, Socket, webSocketOf } from "./socket.ts";
 
 /** If no session can be opened, at most this share of the time goes into new attempts. */
-const shareForAttempts = 0.1;
+const SHARE_FOR_ATTEMPTS = 0.1;
 
 interface Welcome {
   readonly kind: "welcome";
@@ -30,26 +36,26 @@ interface Session extends Welcome {
 }
 
 /** The most bytes in flight. More is not faster, and other clients of the cluster need room too. */
-const windowBytes = 2_097_152;
+const WINDOW_BYTES = 2_097_152;
 
 /** Room for the parts of a message other than its records, characters. */
-const envelopeLength = 4_096;
+const ENVELOPE_LENGTH = 4_096;
 
 /** How long a session may take to begin, ms: meanwhile nothing is appended. */
-const openingMs = 5_000;
+const OPENING_MS = 5_000;
 
 /** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
-const patienceMs = 30_000;
+const PATIENCE_MS = 30_000;
 
 /** The time between two pings of an idle session, ms. Proxies end silent connections, often after a minute. */
-const idlePingMs = 20_000;
+const IDLE_PING_MS = 20_000;
 
 /** How often a session is checked, and how long it may be silent while a batch waits, ms. */
-const checkMs = 500;
-const silenceMs = 2_000;
+const CHECK_MS = 500;
+const SILENCE_MS = 2_000;
 
 /** The slowest connection that is expected, bytes a ms. A ping arrives only after the batches before it. */
-const bytesPerMsMin = 20;
+const BYTES_PER_MS_MIN = 20;
 
 /**
  * Appends the batches of a backlog in their order, each exactly once.
@@ -134,7 +140,7 @@ export class Delivery {
     if (webSocketOf(this.#connection.options) === null || startedAt < this.#sessionAfter) return;
     const session = await this.#open().catch(() => null);
     const now = performance.now();
-    if (session === null) this.#sessionAfter = now + (now - startedAt) / shareForAttempts;
+    if (session === null) this.#sessionAfter = now + (now - startedAt) / SHARE_FOR_ATTEMPTS;
     else await this.#run(session);
     this.#signal.throwIfAborted();
   }
@@ -145,10 +151,10 @@ export class Delivery {
       this.#connection,
       "sessions",
       { log: this.#log },
-      new Heartbeat(idlePingMs),
+      new Heartbeat(IDLE_PING_MS),
       this.#signal,
     );
-    const opening = setTimeout(socket.close, openingMs);
+    const opening = setTimeout(socket.close, OPENING_MS);
     const answer = await socket.next().catch(() => null);
     clearTimeout(opening);
     if (answer?.kind === "welcome") return { ...answer, socket, sent: 0 };
@@ -192,15 +198,21 @@ export class Delivery {
     }
   }
 
-  #next({ socket, sent, requests_max, characters_max, message_characters_max }: Session): Batch | undefined {
+  #next({
+    socket,
+    sent,
+    requests_max,
+    characters_max,
+    message_characters_max,
+  }: Session): PendingBatch | undefined {
     const { batches } = this.backlog;
     const next = batches[sent];
     if (next?.isReady !== true) return undefined;
     const bytes = batches.slice(0, sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
-    const isTooLong = next.bytes + envelopeLength > message_characters_max;
+    const isTooLong = next.bytes + ENVELOPE_LENGTH > message_characters_max;
     // No session takes this batch, so it must go over HTTP.
     if (isTooLong && sent === 0) socket.close();
-    const hasRoom = sent < requests_max && bytes <= Math.min(windowBytes, characters_max / 2);
+    const hasRoom = sent < requests_max && bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }
 
@@ -218,21 +230,21 @@ export class Delivery {
   /** Closes the socket if a batch gets no answer for too long, and much sooner if a ping gets none: the node's region may hang. */
   #watch(session: Session): ReturnType<typeof setInterval> {
     const { socket } = session;
-    let oldest: Batch | undefined;
+    let oldest: PendingBatch | undefined;
     let [heard, waitedMs, silentMs] = [0, 0, 0];
     return setInterval(() => {
       const sent = this.backlog.batches.slice(0, session.sent);
-      waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + checkMs : 0;
-      silentMs = waitedMs > 0 && socket.heard === heard ? silentMs + checkMs : 0;
+      waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + CHECK_MS : 0;
+      silentMs = waitedMs > 0 && socket.heard === heard ? silentMs + CHECK_MS : 0;
       [oldest, heard] = [sent[0], socket.heard];
-      const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / bytesPerMsMin;
-      if (waitedMs >= patienceMs || silentMs + checkMs > silenceMs + uploadMs) socket.close();
-      else if (silentMs === checkMs) socket.send(ping);
-    }, checkMs);
+      const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / BYTES_PER_MS_MIN;
+      if (waitedMs >= PATIENCE_MS || silentMs + CHECK_MS > SILENCE_MS + uploadMs) socket.close();
+      else if (silentMs === CHECK_MS) socket.send(PING);
+    }, CHECK_MS);
   }
 
   /** Appends the first batch over HTTP, until its outcome is known. */
-  async #appendAlone(first: Batch): Promise<void> {
+  async #appendAlone(first: PendingBatch): Promise<void> {
     const producer = this.#sequencer.batch(0);
     const options = { ...this.#sequencer.terms(0, first), signal: this.#signal, history: first };
     try {

@@ -1,8 +1,8 @@
 import { BackupError, framesOf } from "../core/backup/frames.ts";
 import {
+  type BackupPosition,
   continues,
   decodeSection,
-  type Position,
   type Section,
   type WholeShard,
 } from "../core/backup/sections.ts";
@@ -15,12 +15,12 @@ import { backoffMs, pause } from "./pause.ts";
 /** How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and then for silent nodes. */
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The most attempts in a row that bring nothing. */
-const attemptsMax = 10;
+const ATTEMPTS_MAX = 10;
 
 /** Where a backup is written. */
 export interface Destination {
   /** How far the backup is written. The download moves it. */
-  readonly position: Position;
+  readonly position: BackupPosition;
   /** Adds the next section. `payload` is the payload of its frame. */
   append(payload: Uint8Array): Promise<void>;
 }
@@ -77,7 +77,7 @@ async function downloadShard(
     }
     if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
     if (position.after > after) attempt = 0;
-    else if (attempt < attemptsMax) await pause(backoffMs(attempt));
+    else if (attempt < ATTEMPTS_MAX) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
     else throw new BackupError("truncated", "The backup makes no progress. Try again later.");
   }
@@ -89,7 +89,7 @@ async function downloadShard(
  */
 async function* received(
   sections: AsyncIterable<Received>,
-  position: Position,
+  position: BackupPosition,
   isKnown: boolean,
   onLost: (error: unknown) => void,
 ): AsyncGenerator<Received, void, undefined> {
@@ -126,7 +126,7 @@ const isTemporary = (error: unknown): boolean =>
 /** The sections of one answer. */
 async function* answered(
   connection: Connection,
-  { after, slot }: Position,
+  { after, slot }: BackupPosition,
   { salvage = false }: DownloadOptions,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();

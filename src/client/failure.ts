@@ -1,19 +1,19 @@
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
-import { whenAborted, within } from "./pause.ts";
+import { unlessAborted, whenAborted } from "./pause.ts";
 
 /** A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have happened. */
-export interface Failure {
+export interface AttemptFailure {
   readonly fate: "refused" | "later" | "unknown";
   readonly error: TimberlineError;
   readonly retryAfterMs: number;
 }
 
 /** The pause after a limit of the account, ms. Such a limit lasts for hours. With the default `retryForMs`, no retry follows. */
-const limitPauseMs = 60_000;
+const LIMIT_PAUSE_MS = 60_000;
 
 /** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error does not. */
-export function failureIn(answer: Answer): Failure {
+export function failureIn(answer: BufferedResponse): AttemptFailure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
   const retryAfterMs = Number(retryAfter) * 1_000 || 0;
@@ -24,11 +24,11 @@ export function failureIn(answer: Answer): Failure {
   }
   const isLimit = "accountLimit" in problem;
   const fate = leavesOpen(problem) ? "unknown" : retryAfter === null && !isLimit ? "refused" : "later";
-  return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? limitPauseMs : retryAfterMs };
+  return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? LIMIT_PAUSE_MS : retryAfterMs };
 }
 
 /** The problem for error 1027. Cloudflare sends it instead of the Worker's answer once the free plan's requests are used up. */
-export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">): Problem | null {
+export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
     "The Cloudflare account has reached the free plan's daily limit of requests. That ends at 00:00 UTC.";
@@ -40,13 +40,13 @@ export function workerLimitIn({ status, text }: Pick<Answer, "status" | "text">)
  * The failure for a successful answer that does not have the API's form. `isKnown`: Timberline has answered at this address
  * before. Otherwise the address is probably wrong, and no attempt follows.
  */
-export function unread(answer: Answer, cause: unknown, isKnown: boolean): Failure {
+export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolean): AttemptFailure {
   const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
   return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
 
 /** The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see `unread`). */
-export function unanswered(url: string, cause: unknown, isKnown: boolean): Failure {
+export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
 }
@@ -58,7 +58,7 @@ export function unreachable(url: string, cause: unknown): TimberlineError {
   return new TimberlineError({ kind: "unreachable", status: 0, detail }, cause);
 }
 
-function unexpected({ status, headers, text }: Answer, cause?: unknown): TimberlineError {
+function unexpected({ status, headers, text }: BufferedResponse, cause?: unknown): TimberlineError {
   const location = headers.get("Location");
   const detail =
     location === null
@@ -76,17 +76,19 @@ function jsonOf(text: string): unknown {
 }
 
 /** Node's code for a server without TLS. Its own message is long and hard to understand. */
-const noTls = "ERR_SSL_WRONG_VERSION_NUMBER";
+const NO_TLS = "ERR_SSL_WRONG_VERSION_NUMBER";
 
 /** The innermost reason of an error. The error of `fetch` often says only that it failed. */
 function reasonOf(error: unknown): string {
   const { cause, message, code } = Object(error);
-  if (code === noTls) return "it does not speak TLS: try http:// instead of https://";
+  if (code === NO_TLS) return "it does not speak TLS: try http:// instead of https://";
   return cause === undefined ? message || code || String(error) : reasonOf(cause);
 }
 
 /** The codes of errors that come before there is a connection, or while its certificate is checked. */
-const early = new RegExp(`^(ECONNREFUSED|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|${noTls}|UNABLE_TO_.*|.*CERT.*)$`);
+const early = new RegExp(
+  `^(ECONNREFUSED|ENOTFOUND|UND_ERR_CONNECT_TIMEOUT|${NO_TLS}|UNABLE_TO_.*|.*CERT.*)$`,
+);
 
 /** Whether there was no connection, so that nothing was sent. Only Node and Bun report this. */
 function wasNotSent(error: unknown): boolean {
@@ -96,7 +98,7 @@ function wasNotSent(error: unknown): boolean {
 }
 
 /** An answer that has arrived as a whole. */
-export interface Answer {
+export interface BufferedResponse {
   readonly ok: boolean;
   readonly status: number;
   readonly headers: Headers;
@@ -104,17 +106,17 @@ export interface Answer {
 }
 
 /** The longest pause in the body of an answer, ms. */
-const silenceMs = 15_000;
+const SILENCE_MS = 15_000;
 
 /**
  * Sends a request and reads the whole answer, even a slow one. The answer must begin within `patienceMs`. Rejects if no answer
  * comes, or with the signal's reason.
  */
-export async function answerTo(
+export async function fetchBuffered(
   send: (signal: AbortSignal) => Promise<Response>,
   patienceMs: number,
   signal?: AbortSignal,
-): Promise<Answer> {
+): Promise<BufferedResponse> {
   const late = new AbortController();
   const timeOut = (): void => late.abort(new Error("no answer in time"));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
@@ -125,7 +127,7 @@ export async function answerTo(
     for await (const piece of piecesOf(body, late.signal)) {
       text += piece;
       clearTimeout(timer);
-      timer = setTimeout(timeOut, silenceMs);
+      timer = setTimeout(timeOut, SILENCE_MS);
     }
     return { ok, status, headers, text };
   } finally {
@@ -141,7 +143,7 @@ export async function* piecesOf(
 ): AsyncGenerator<string, void, undefined> {
   const utf8 = new TextDecoder();
   const reader = body?.getReader();
-  const read = async () => reader && within(reader.read(), signal);
+  const read = async () => reader && unlessAborted(reader.read(), signal);
   try {
     for (let chunk = await read(); chunk?.value !== undefined; chunk = await read())
       yield utf8.decode(chunk.value, { stream: true });

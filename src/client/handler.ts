@@ -55,7 +55,7 @@ export interface DeadLetterOptions extends Signalled {
 type Page<Fields> = Fields & { readonly cursor: string | null };
 
 /** The most requests for the count of one replay. */
-const countPagesMax = 10;
+const COUNT_PAGES_MAX = 10;
 
 /**
  * Shows and controls a handler. It needs a token for all logs: `read` to look, and `admin` to change. The
@@ -108,7 +108,7 @@ export class Handler {
     const start = from instanceof Date ? { timestamp: from.getTime() } : from !== "earliest" && { seq: from };
     let records = 0;
     let cursor: string | undefined;
-    for (let pages = 0; pages < countPagesMax; pages += 1) {
+    for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
       const call = { query: { log, ...start, cursor }, signal };
       const page = await this.#connection.ask<Page<{ records: number }>>("GET", path, call);
       records += page.records;

@@ -1,6 +1,6 @@
 import { advanced } from "../core/soft-invariant.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
-import type { Connection, Query } from "./connection.ts";
+import type { Connection, QueryParameters } from "./connection.ts";
 import { isRefusal, TimberlineError } from "./errors.ts";
 import { piecesOf } from "./failure.ts";
 import { backoffMs, pause, whenAborted } from "./pause.ts";
@@ -45,18 +45,18 @@ type Transport = "websocket" | "events" | "poll";
 type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, undefined>;
 
 /** The stored bytes of a page. It is small, so that it also arrives over a slow or unreliable connection. */
-const pageBytes = 65_536;
+const PAGE_BYTES = 65_536;
 /** The longest wait of a long poll, ms. */
-const pollMs = 30_000;
+const POLL_MS = 30_000;
 /**
  * A connection or a long poll counts as failed if it ends within this time, ms. The server always waits longer, even for a log
  * that lives only for a second.
  */
-const shortMs = 400;
+const SHORT_MS = 400;
 /** The time after which a better transport is tried again, ms. The network may have changed. */
-const retryMs = 600_000;
+const RETRY_MS = 600_000;
 /** The time between two pings on a WebSocket, ms. The runtime answers them without waking the node. */
-const pingMs = 1_000;
+const PING_MS = 1_000;
 
 /**
  * Follows a log until it is closed. Throws the problem that ends the live reader, or the signal's reason.
@@ -69,7 +69,7 @@ export class LiveReader {
   readonly #path: string;
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
-  readonly #heartbeat = new Heartbeat(pingMs);
+  readonly #heartbeat = new Heartbeat(PING_MS);
   /** The transports that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
   readonly #transports: readonly Transport[];
   /** How many of the transports have failed although requests work, and when the last one did. */
@@ -83,7 +83,7 @@ export class LiveReader {
   /** The log's tail in the first page since a connection was lost. Null: there is no such page yet. */
   #liveAt: number | null = null;
   #isLive = false;
-  /** When the server last said that the log is crowded. For `retryMs` after that, the live reader polls through the cache. */
+  /** When the server last said that the log is crowded. For `RETRY_MS` after that, the live reader polls through the cache. */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
@@ -106,7 +106,7 @@ export class LiveReader {
       yield page;
       this.#taken();
       if (page.closed) return;
-      if (performance.now() - this.#transportFailedAt > retryMs) this.#transportsFailed = 0;
+      if (performance.now() - this.#transportFailedAt > RETRY_MS) this.#transportsFailed = 0;
       if (page.isCrowded) this.#crowdedAt = performance.now();
       const best = this.#consistency === "cached" ? "poll" : this.#transports[this.#transportsFailed];
       const transport = this.#options.via ?? best ?? "poll";
@@ -119,7 +119,7 @@ export class LiveReader {
   /** A live reader delivers the same records with any consistency. So the server's hint counts, unless the caller has chosen. */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
-    const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < retryMs;
+    const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < RETRY_MS;
     return consistency ?? (isCrowded ? "cached" : undefined);
   }
 
@@ -178,7 +178,7 @@ export class LiveReader {
 
   async #poll(): Promise<WirePage> {
     const beganAt = performance.now();
-    const page = await (this.#options.onStatus ? this.#pollOnce() : this.#nextPage({ waitMs: pollMs }));
+    const page = await (this.#options.onStatus ? this.#pollOnce() : this.#nextPage({ waitMs: POLL_MS }));
     if (page.records.length === 0 && !page.closed) await this.#backOff(beganAt);
     return page;
   }
@@ -186,7 +186,7 @@ export class LiveReader {
   /** Retries of a long poll would hide an outage, and its end too. So a request without a wait follows. */
   async #pollOnce(): Promise<WirePage> {
     try {
-      return await this.#page({ from: this.#next, waitMs: pollMs, retryForMs: 0 });
+      return await this.#page({ from: this.#next, waitMs: POLL_MS, retryForMs: 0 });
     } catch (error) {
       if (isRefusal(error)) throw error;
       this.#lost();
@@ -196,7 +196,7 @@ export class LiveReader {
 
   /** Pauses before the next attempt. The pause grows with each short attempt in a row. */
   async #backOff(beganAt: number): Promise<void> {
-    this.#failures = performance.now() - beganAt < shortMs ? this.#failures + 1 : 0;
+    this.#failures = performance.now() - beganAt < SHORT_MS ? this.#failures + 1 : 0;
     await pause(backoffMs(this.#failures), this.#signal);
   }
 
@@ -215,7 +215,7 @@ export class LiveReader {
   async #page(options: PageRequest): Promise<WirePage> {
     const { from } = this.#options;
     const consistency = this.#consistency;
-    const all = { ...options, maxBytes: pageBytes, allowMissing: this.#allowMissing, signal: this.#signal };
+    const all = { ...options, maxBytes: PAGE_BYTES, allowMissing: this.#allowMissing, signal: this.#signal };
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
@@ -242,7 +242,7 @@ function isLogEnd(kind: string): kind is "closed" | "deleted" {
 }
 
 /** How much the server may send before the caller has taken it, in bytes. */
-const windowBytes = 524_288;
+const WINDOW_BYTES = 524_288;
 
 interface Message {
   readonly kind: string;
@@ -257,7 +257,7 @@ interface Message {
 async function* followSocket(
   connection: Connection,
   path: string,
-  query: Query,
+  query: QueryParameters,
   heartbeat: Heartbeat,
   signal: AbortSignal,
   ttlS: number | undefined,
@@ -273,8 +273,8 @@ async function* followSocket(
       if (isLogEnd(kind)) yield kind;
       if (kind !== "following" && kind !== "records") return;
       yield records;
-      due += credit === undefined ? bytes : windowBytes - credit;
-      if (due < windowBytes / 4) continue;
+      due += credit === undefined ? bytes : WINDOW_BYTES - credit;
+      if (due < WINDOW_BYTES / 4) continue;
       socket.send(`{"kind":"credit","reader":0,"bytes":${due}}`);
       due = 0;
     }
@@ -287,7 +287,7 @@ async function* followSocket(
 }
 
 /** The longest time between two renewals, ms. Timers overflow at 2^31. */
-const renewalMsMax = 86_400_000;
+const RENEWAL_MS_MAX = 86_400_000;
 
 /**
  * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams renew it by
@@ -299,7 +299,7 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
   const renew = async (): Promise<void> => {
     while (!over.signal.aborted) {
       try {
-        await pause(Math.min(ttlS * 500, renewalMsMax), over.signal);
+        await pause(Math.min(ttlS * 500, RENEWAL_MS_MAX), over.signal);
         await wirePage(connection, path, { from: "tail", signal: over.signal });
       } catch {
         // The socket says so if the log is gone.
@@ -312,18 +312,23 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
 }
 
 /** How often the server shows that it is alive while there are no new records, ms. It may take twice as long. */
-const beatMs = 10_000;
+const BEAT_MS = 10_000;
 /** The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy holds it back. */
-const silenceMs = 25_000;
+const SILENCE_MS = 25_000;
 
 /** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
-async function* followEvents(connection: Connection, path: string, query: Query, signal: AbortSignal): Live {
+async function* followEvents(
+  connection: Connection,
+  path: string,
+  query: QueryParameters,
+  signal: AbortSignal,
+): Live {
   const lost = new AbortController();
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
-  const call = { path, query: { ...query, wait: beatMs }, headers: { Accept: "text/event-stream" } };
+  const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
   // The server says something at once.
-  let timer = setTimeout(lose, beatMs);
+  let timer = setTimeout(lose, BEAT_MS);
   try {
     const request = connection.requestOf(call, await connection.token(lost.signal));
     const { ok, body } = await connection.send(call, request, lost.signal);
@@ -335,7 +340,7 @@ async function* followEvents(connection: Connection, path: string, query: Query,
       const end = text.lastIndexOf("\n\n") + 1;
       rest = text.slice(end);
       yield* updatesOf(text.slice(0, end));
-      timer = setTimeout(lose, silenceMs);
+      timer = setTimeout(lose, SILENCE_MS);
     }
   } catch {
     // The connection is lost.

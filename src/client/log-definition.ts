@@ -27,7 +27,7 @@ type ParamsIn<Pattern extends string> = Pattern extends `${infer First}/${infer 
     : never;
 
 const namePart = /^[A-Za-z0-9][\w.~:-]*$/;
-const namePartRule = "must begin with a letter or a digit, and have only letters, digits and ._~:-";
+const NAME_PART_RULE = "must begin with a letter or a digit, and have only letters, digits and ._~:-";
 
 /** The name of the parameter, if this part of a pattern is one. */
 export const paramIn = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
@@ -51,7 +51,7 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
   const parts = name.split("/");
   const params = parts.filter(paramIn);
   if (!parts.every((part) => paramIn(part) || namePart.test(part)))
-    throw invalid(`a part that is not a parameter like :id ${namePartRule}`);
+    throw invalid(`a part that is not a parameter like :id ${NAME_PART_RULE}`);
   if (new Set(params).size < params.length) throw invalid("two parameters have the same name");
   if (params.length === 0) return { name, schema };
 
@@ -59,7 +59,7 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
     const param = paramIn(part);
     if (param === undefined) return part;
     const value = Number.isSafeInteger(values[param]) ? String(values[param]) : values[param];
-    if (typeof value !== "string" || !namePart.test(value)) throw invalid(`${part} ${namePartRule}`);
+    if (typeof value !== "string" || !namePart.test(value)) throw invalid(`${part} ${NAME_PART_RULE}`);
     return value;
   };
   return {

@@ -2,7 +2,7 @@ import {
   type Appended,
   type AppendOptions,
   appendBatch,
-  type ProducerBatch,
+  type BatchNumber,
   type ProducerPool,
 } from "./appending.ts";
 import {
@@ -26,7 +26,7 @@ import type { LogCreated, LogDescription, LogSettings } from "./log-description.
 import type { Signalled } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
-  consistencyQuery,
+  consistencyParameters,
   type FromSnapshot,
   type Page,
   type PageOptions,
@@ -72,7 +72,7 @@ export class Log<In = unknown, Out = In> {
     options: AppendOptions = {},
   ): Promise<Appended> {
     const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
-    const send = (producer: ProducerBatch): Promise<Appended> =>
+    const send = (producer: BatchNumber): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, options);
     const { id } = options;
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
@@ -160,7 +160,7 @@ export class Log<In = unknown, Out = In> {
   async snapshot<State = unknown>(
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): Promise<Snapshot<State> | null> {
-    const query = consistencyQuery(this.#connection, options.consistency);
+    const query = consistencyParameters(this.#connection, options.consistency);
     const call = { path: this.#path("snapshot"), query, signal: options.signal };
     const { snapshot } = await this.#connection.json<{ readonly snapshot: WireSnapshot | null }>(call);
     return snapshot && decodeSnapshot(snapshot);
@@ -190,7 +190,7 @@ export class Log<In = unknown, Out = In> {
    */
   describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
     const { consistency, signal } = options;
-    const query = consistencyQuery(this.#connection, consistency);
+    const query = consistencyParameters(this.#connection, consistency);
     return this.#connection.ask("GET", this.#path(), { query, signal });
   }
 
@@ -272,7 +272,7 @@ export class Log<In = unknown, Out = In> {
   consumers(
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): AsyncGenerator<ConsumerState, void, undefined> {
-    const query = consistencyQuery(this.#connection, options.consistency);
+    const query = consistencyParameters(this.#connection, options.consistency);
     return this.#connection.list("consumers", this.#path("consumers"), { query, signal: options.signal });
   }
 

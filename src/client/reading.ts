@@ -5,7 +5,7 @@ import {
   type WireRecord,
   type WireSnapshot,
 } from "./codec.ts";
-import type { Call, Connection, Query } from "./connection.ts";
+import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
 
@@ -66,7 +66,7 @@ export interface PageOptions extends ReadOptions<Start> {
 }
 
 /** The request for a page. */
-export type PageRequest = PageOptions & Pick<Call, "retryForMs">;
+export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs">;
 
 /** Records, and where the next ones are. */
 export interface Page<Json = unknown, State = unknown> {
@@ -95,19 +95,22 @@ export interface WirePage extends Omit<Page, "records" | "snapshot"> {
 }
 
 /** The parameters of a read's consistency. */
-export function consistencyQuery(connection: Connection, consistency: ReadOptions["consistency"]): Query {
+export function consistencyParameters(
+  connection: Connection,
+  consistency: ReadOptions["consistency"],
+): QueryParameters {
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
 }
 
-/** As `consistencyQuery`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
+/** As `consistencyParameters`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
 export const recordsQuery = (
   connection: Connection,
   consistency: ReadOptions["consistency"],
   allowMissing = false,
-): Query => ({
+): QueryParameters => ({
   consistency,
   allow_missing: allowMissing || undefined,
-  ...consistencyQuery(connection, consistency),
+  ...consistencyParameters(connection, consistency),
 });
 
 /** One page, with its records as they came. */
@@ -125,7 +128,7 @@ const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
   headers.has("Timberline-Crowded") ? { isCrowded: true } : {};
 
 /** How old a cached page may be, ms. */
-const cachedMs = 2_000;
+const CACHED_MS = 2_000;
 
 /**
  * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets the newer
@@ -147,7 +150,7 @@ export async function pageOfLoop(
     let page = await read();
     // Without a token it is cached anyway, and so it may be from before the trim.
     if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
-      page = await pause(cachedMs, options.signal).then(read);
+      page = await pause(CACHED_MS, options.signal).then(read);
     // Without a snapshot, these are the records of a new log with the same name. They don't continue the loop's state.
     if (!page.snapshot) throw error;
     return page;
@@ -187,7 +190,7 @@ export function readLines(
   return readPages(options, (range) => linesPage(connection, path, range));
 }
 
-function callOf(connection: Connection, path: string, accept: string, options: PageRequest): Call {
+function callOf(connection: Connection, path: string, accept: string, options: PageRequest): ApiCall {
   const { from, until, limit, maxBytes, waitMs, consistency, allowMissing, retryForMs, signal } = options;
   const position = from === undefined ? undefined : fromParameter(from);
   const query = { from: position, until, limit, max_bytes: maxBytes, wait: waitMs };

@@ -1,19 +1,19 @@
 import { parseWithRecords, toBase64Url } from "./codec.ts";
-import type { Connection, Query } from "./connection.ts";
+import type { Connection, QueryParameters } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
 /** The sub-protocol of sessions and live readers, and the prefix of the sub-protocol with a token (docs/guides/browsers.md). */
-const protocol = "timberline.v1";
-const tokenProtocol = "timberline.bearer.";
+const PROTOCOL = "timberline.v1";
+const TOKEN_PROTOCOL = "timberline.bearer.";
 
 /** How long a connection may take to open, and the longest silence that an open one survives, ms. */
-const openingMsMax = 20_000;
-const silenceMsMax = 40_000;
+const OPENING_MS_MAX = 20_000;
+const SILENCE_MS_MAX = 40_000;
 /** How long a silence is remembered, ms. */
-const memoryMs = 600_000;
+const MEMORY_MS = 600_000;
 
-export const ping = '{"kind":"ping"}';
-const pong = '{"kind":"pong"}';
+export const PING = '{"kind":"ping"}';
+const PONG = '{"kind":"pong"}';
 
 /** The WebSocket to use; null: there is none. */
 export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null {
@@ -38,13 +38,13 @@ export class Heartbeat {
   }
 
   isLost(silentBeats: number): boolean {
-    return silentBeats > 2 * this.#longestBeats || silentBeats * this.intervalMs >= silenceMsMax;
+    return silentBeats > 2 * this.#longestBeats || silentBeats * this.intervalMs >= SILENCE_MS_MAX;
   }
 
   /** Notes a silence that has ended, with a message or with the socket. */
   note(silentBeats: number): void {
     const now = performance.now();
-    if (silentBeats < this.#longestBeats && now - this.#longestAt < memoryMs) return;
+    if (silentBeats < this.#longestBeats && now - this.#longestAt < MEMORY_MS) return;
     this.#longestBeats = Math.max(1, silentBeats);
     this.#longestAt = now;
   }
@@ -80,7 +80,7 @@ export class Socket<Message> {
   static async to<Message>(
     connection: Connection,
     path: string,
-    query: Query,
+    query: QueryParameters,
     heartbeat: Heartbeat,
     signal: AbortSignal,
   ): Promise<Socket<Message>> {
@@ -89,8 +89,8 @@ export class Socket<Message> {
     const token = await connection.token(signal);
     signal.throwIfAborted();
     const url = connection.url(path, query).replace(/^http/, "ws");
-    const bearer = token === undefined ? [] : [tokenProtocol + toBase64Url(new TextEncoder().encode(token))];
-    return new Socket(new Given(url, [protocol, ...bearer]), heartbeat, signal);
+    const bearer = token === undefined ? [] : [TOKEN_PROTOCOL + toBase64Url(new TextEncoder().encode(token))];
+    return new Socket(new Given(url, [PROTOCOL, ...bearer]), heartbeat, signal);
   }
 
   /** Sends a message, or drops it if the connection is lost. */
@@ -120,16 +120,16 @@ export class Socket<Message> {
     if (this.heard > 0) this.#heartbeat.note(this.#silentBeats);
     this.#silentBeats = 0;
     this.heard += 1;
-    if (data !== pong) this.#waiting.push(data);
+    if (data !== PONG) this.#waiting.push(data);
     this.#wake();
   }
 
   #beat(): void {
     this.#silentBeats += 1;
     if (this.heard === 0) {
-      if (this.#silentBeats * this.#heartbeat.intervalMs >= openingMsMax) this.close();
+      if (this.#silentBeats * this.#heartbeat.intervalMs >= OPENING_MS_MAX) this.close();
     } else if (this.#silentBeats === 1) {
-      this.send(ping);
+      this.send(PING);
     } else if (this.#heartbeat.isLost(this.#silentBeats)) {
       this.#heartbeat.note(this.#silentBeats);
       this.#end();

@@ -2,14 +2,14 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
 import { fromBase64Url } from "./codec.ts";
-import { Connection, type Query } from "./connection.ts";
+import { Connection, type QueryParameters } from "./connection.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
-import { consistencyQuery, type ReadOptions } from "./reading.ts";
+import { consistencyParameters, type ReadOptions } from "./reading.ts";
 
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
@@ -38,17 +38,17 @@ export interface LogsPage {
   readonly cursor: string | null;
 }
 
-const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): Query => ({
+const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): QueryParameters => ({
   prefix,
   contains,
   forks_of: forksOf,
 });
 
 /** The most logs whose producers the client keeps. Any other log begins with new producers. */
-const poolsMax = 1_000;
+const POOLS_MAX = 1_000;
 
 /** How long one request waits for idle handlers, ms. */
-const idleWaitMs = 20_000;
+const IDLE_WAIT_MS = 20_000;
 
 /**
  * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them, and it reuses the
@@ -93,7 +93,7 @@ export class Timberline {
    * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
   logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
-    const query = { ...logsQuery(options), ...consistencyQuery(this.#connection, consistency) };
+    const query = { ...logsQuery(options), ...consistencyParameters(this.#connection, consistency) };
     return this.#connection.ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
   }
 
@@ -116,7 +116,7 @@ export class Timberline {
    * await client.handlersIdle();
    */
   async handlersIdle({ signal }: Signalled = {}): Promise<void> {
-    const call = { path: "handlers-idle", query: { wait: idleWaitMs }, waitMs: idleWaitMs, signal };
+    const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, waitMs: IDLE_WAIT_MS, signal };
     for (;;) {
       const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);
       if (idle) return;
@@ -145,13 +145,13 @@ export class Timberline {
     this.#pools.delete(name);
     this.#pools.set(name, pool);
     const [oldest] = this.#pools.keys();
-    if (this.#pools.size > poolsMax && oldest !== undefined) this.#pools.delete(oldest);
+    if (this.#pools.size > POOLS_MAX && oldest !== undefined) this.#pools.delete(oldest);
     return pool;
   }
 }
 
 /** A token that expires within this time is replaced before it is used, ms. The request takes time, and clocks differ. */
-const spareMs = 10_000;
+const SPARE_MS = 10_000;
 
 /** Caches the tokens of a function: it is called again only if its last token was refused, or expires soon. */
 function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
@@ -160,7 +160,7 @@ function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   return async (refused) => {
     const seen = last;
     const token = await seen?.catch(() => undefined);
-    if (token !== undefined && token !== refused && expiryOf(token) > Date.now() + spareMs) return token;
+    if (token !== undefined && token !== refused && expiryOf(token) > Date.now() + SPARE_MS) return token;
     // Concurrent requests share one call of the function.
     if (last === null || last === seen) last = Promise.resolve(refused).then(source);
     return last;

@@ -2,13 +2,13 @@ import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { ClusterPoller, HealthBadge, HealthBanner, useClusterState } from "./cluster-state.tsx";
-import { Handlers } from "./handlers/handlers.tsx";
+import { HandlersView } from "./handlers/handlers.tsx";
 import { useRoute, useUserActivity } from "./hooks.ts";
 import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";
-import { Logs } from "./logs/logs.tsx";
+import { LogsView } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
-import { connect, Session } from "./session.ts";
+import { DashboardSession, signIn } from "./session.ts";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
@@ -24,8 +24,8 @@ interface View {
 
 /** The views about data, in the order of the navigation. The first one is the default. */
 const dataViews: readonly [View, ...View[]] = [
-  { name: "logs", title: "Logs", Content: Logs },
-  { name: "handlers", title: "Handlers", Content: Handlers, needsAllLogs: true },
+  { name: "logs", title: "Logs", Content: LogsView },
+  { name: "handlers", title: "Handlers", Content: HandlersView, needsAllLogs: true },
   { name: "tenants", title: "Tenants", Content: Tenants },
 ];
 
@@ -38,39 +38,39 @@ const clusterViews: readonly View[] = [nodes, { name: "rates", title: "Rates", C
 const guide: View = { name: "incidents", title: "Incidents", Content: Incidents };
 
 /** Where a token is kept until the tab is closed. */
-const tokenKey = "timberline.token";
+const TOKEN_KEY = "timberline.token";
 
 /** The navigation, and below it one view or the form that asks for a token. */
 export function App() {
   const [name = "", ...rest] = useRoute();
   const view = [...dataViews, ...clusterViews, guide].find((one) => one.name === name) ?? dataViews[0];
   const isUserActive = useUserActivity();
-  const [token, setToken] = useState(sessionStorage.getItem(tokenKey));
+  const [token, setToken] = useState(sessionStorage.getItem(TOKEN_KEY));
   const [refusal, setRefusal] = useState<string | null>(null);
   const [offlineSince, setOfflineSince] = useState<number | null>(null);
   const access = useMemo(() => {
     const onContact = (isAnswering: boolean): void =>
       setOfflineSince((since) => (isAnswering ? null : (since ?? Date.now())));
-    return connect(token, { onRefused: setRefusal, onContact });
+    return signIn(token, { onRefused: setRefusal, onContact });
   }, [token]);
   useEffect(() => {
     document.title = `${view.title} · Timberline`;
   }, [view]);
 
   const forget = (): void => {
-    sessionStorage.removeItem(tokenKey);
+    sessionStorage.removeItem(TOKEN_KEY);
     setToken(null);
   };
   const enter = (entered: string, isKept: boolean): void => {
-    if (isKept) sessionStorage.setItem(tokenKey, entered);
-    else sessionStorage.removeItem(tokenKey);
+    if (isKept) sessionStorage.setItem(TOKEN_KEY, entered);
+    else sessionStorage.removeItem(TOKEN_KEY);
     setToken(entered);
     setRefusal(null);
   };
   const pollMs = view === nodes ? statusPollMs.nodes : statusPollMs.others;
   const isInCluster = clusterViews.includes(view);
   return (
-    <Session.Provider value={{ ...access, isUserActive, offlineSince }}>
+    <DashboardSession.Provider value={{ ...access, isUserActive, offlineSince }}>
       {/* The key restarts the views with each new client, so nothing continues with an old token. */}
       <ClusterPoller key={token} everyMs={refusal === null ? pollMs : undefined}>
         <header class="frame">
@@ -108,7 +108,7 @@ export function App() {
           )}
         </main>
       </ClusterPoller>
-    </Session.Provider>
+    </DashboardSession.Provider>
   );
 }
 

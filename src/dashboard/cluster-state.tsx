@@ -15,20 +15,20 @@ import {
 import { count } from "../client/wording/text.ts";
 import { withElections } from "./cluster/changes.ts";
 import { type LagSample, useLagHistory } from "./handlers/lag.tsx";
-import { historyHook, type Query, useInterval, useQuery } from "./hooks.ts";
+import { historyHook, type QueryState, useInterval, useQuery } from "./hooks.ts";
 import { handlerHref, messageOf, url, useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
 /** How long a node may take to say how it is, ms. A slower node counts as silent. */
-export const nodeTimeoutMs = 3_000;
+export const NODE_TIMEOUT_MS = 3_000;
 /** A status counts as old if the next status is overdue by this time, ms. */
-const lateMs = 5_000;
+const LATE_MS = 5_000;
 
 /**
  * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this to show the cluster's
  * health, or that something is live.
  */
-interface ClusterState extends Query<ClusterStatus> {
+interface ClusterState extends QueryState<ClusterStatus> {
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
   /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
@@ -65,7 +65,7 @@ interface PollerProps {
 export function ClusterPoller({ everyMs, children }: PollerProps) {
   const { client, offlineSince } = useSession();
   const query = useQuery(
-    (signal) => client.cluster().status({ timeoutMs: nodeTimeoutMs, signal }),
+    (signal) => client.cluster().status({ timeoutMs: NODE_TIMEOUT_MS, signal }),
     client,
     everyMs,
   );
@@ -81,7 +81,7 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   const intervalMs = useInterval(everyMs ?? 0);
   useEffect(() => {
     setOld(false);
-    const timer = setTimeout(() => setOld(true), intervalMs + lateMs);
+    const timer = setTimeout(() => setOld(true), intervalMs + LATE_MS);
     return () => clearTimeout(timer);
   }, [status, readiness.value, intervalMs]);
   const isCurrent = status !== undefined && error === undefined && offlineSince === null && !isOld;

@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { idleAfterMs, idlePollMs } from "./intervals.ts";
+import { IDLE_AFTER_MS, IDLE_POLL_MS } from "./intervals.ts";
 import { useSession } from "./session.ts";
 
 /** The result of `useQuery` so far. */
-export interface Query<T> {
+export interface QueryState<T> {
   /** The last answer; undefined: there is none yet. */
   readonly value?: T;
   /** When it came, ms since the epoch. */
@@ -17,7 +17,7 @@ export interface Query<T> {
 }
 
 /** The pause after an attempt that did not reach the API, ms. */
-const retryMs = 1_000;
+const RETRY_MS = 1_000;
 
 /**
  * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it asks again that long
@@ -29,8 +29,8 @@ export function useQuery<T>(
   subject: unknown,
   everyMs?: number,
   isCostly?: (value: T) => boolean,
-): Query<T> {
-  const [answer, setAnswer] = useState<Omit<Query<T>, "refetch">>({});
+): QueryState<T> {
+  const [answer, setAnswer] = useState<Omit<QueryState<T>, "refetch">>({});
   const [round, setRound] = useState(0);
   const intervalMs = useInterval(everyMs);
   useEffect(() => {
@@ -46,7 +46,7 @@ export function useQuery<T>(
         if (isCostly?.(value)) return;
       } catch (error) {
         const isUnreachable = isProblem(error, "unreachable");
-        if (isUnreachable) pauseMs = retryMs;
+        if (isUnreachable) pauseMs = RETRY_MS;
         // A retry can't help, because the token stays the same.
         if (isProblem(error, "forbidden")) pauseMs = undefined;
         if (!isUnreachable && !signal.aborted) setAnswer((before) => ({ ...before, error }));
@@ -69,7 +69,7 @@ export function useUserActivity(): boolean {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const onActivity = (): void => {
       clearTimeout(timer);
-      timer = setTimeout(() => setUserActive(false), idleAfterMs);
+      timer = setTimeout(() => setUserActive(false), IDLE_AFTER_MS);
       setUserActive(true);
     };
     for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"])
@@ -81,7 +81,7 @@ export function useUserActivity(): boolean {
 
 /** The pause between two requests: `everyMs`, or longer on a dashboard that nobody uses. */
 export function useInterval<T extends number | undefined>(everyMs: T): T | number {
-  return useSession().isUserActive || everyMs === undefined ? everyMs : idlePollMs;
+  return useSession().isUserActive || everyMs === undefined ? everyMs : IDLE_POLL_MS;
 }
 
 /** An answer, and when it came: ms since the epoch. */

@@ -7,7 +7,7 @@
 export const statusPollMs = { nodes: 1_000, others: 5_000 };
 
 /** The dashboard counts as used for this long after the last key or move of the pointer. */
-export const idleAfterMs = 600_000;
+export const IDLE_AFTER_MS = 600_000;
 
 /** How often an idle dashboard repeats its requests. */
-export const idlePollMs = 60_000;
+export const IDLE_POLL_MS = 60_000;

@@ -16,17 +16,17 @@ export interface Access {
   readonly allows: (action: "append" | "admin", log?: string) => boolean;
 }
 
-interface Session extends Access {
+interface DashboardSession extends Access {
   /** Somebody has used the dashboard lately. */
   readonly isUserActive: boolean;
   /** Since when the API has not answered, ms since the epoch; null: it answers. */
   readonly offlineSince: number | null;
 }
 
-export const Session = createContext<Session | null>(null);
+export const DashboardSession = createContext<DashboardSession | null>(null);
 
-export function useSession(): Session {
-  const session = useContext(Session);
+export function useSession(): DashboardSession {
+  const session = useContext(DashboardSession);
   if (session === null) throw new Error("There is no session above this component.");
   return session;
 }
@@ -40,7 +40,7 @@ interface Listener {
 }
 
 /** Connects to this API, with a token or without. */
-export function connect(token: string | null, { onRefused, onContact }: Listener): Access {
+export function signIn(token: string | null, { onRefused, onContact }: Listener): Access {
   let answeredAt = 0;
   const client = new Timberline({
     url,

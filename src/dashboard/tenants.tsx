@@ -4,11 +4,11 @@ import { tenantColumns, tenantName } from "../client/wording/settings.ts";
 import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import {
-  type Change,
   ChangeButton,
   type Column,
+  type ConfirmedAction,
   clockOf,
-  Failure,
+  ErrorNotice,
   Field,
   limitField,
   limitIn,
@@ -17,7 +17,7 @@ import {
 } from "./widgets.tsx";
 
 /** The most rows of the table. Any other tenant can be looked up. */
-const shownMax = 100;
+const SHOWN_MAX = 100;
 
 /** The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each answer. */
 export function Tenants() {
@@ -43,12 +43,12 @@ export function Tenants() {
         <input name="prefix" aria-label="Prefix" placeholder="Prefix" defaultValue={own} />
         <button type="submit">Look up</button>
       </form>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       {value && (
         <>
           <Table columns={[...columns, { class: "acts", cell: limitButton }]} rows={value} by="prefix" />
           <p class="soft">
-            Counted at {clockOf(at)}. {value.length === shownMax && `These are the first ${shownMax}. `}
+            Counted at {clockOf(at)}. {value.length === SHOWN_MAX && `These are the first ${SHOWN_MAX}. `}
             “Work” is estimated processor time since the nodes last started.
           </p>
         </>
@@ -60,7 +60,7 @@ export function Tenants() {
 async function find(cluster: Cluster, prefix: string, signal: AbortSignal): Promise<readonly Tenant[]> {
   if (prefix !== "") return [await cluster.tenant(prefix, { signal })];
   const tenants: Tenant[] = [];
-  for await (const tenant of cluster.tenants({ signal })) if (tenants.push(tenant) === shownMax) break;
+  for await (const tenant of cluster.tenants({ signal })) if (tenants.push(tenant) === SHOWN_MAX) break;
   return tenants;
 }
 
@@ -75,7 +75,7 @@ const fields: readonly (readonly [name: keyof Limits, label: string, unit: numbe
   ["appendsPerSecond", "Appends a second", 1],
 ];
 
-const limit = (cluster: Cluster, { prefix, limits }: Tenant): Change => ({
+const limit = (cluster: Cluster, { prefix, limits }: Tenant): ConfirmedAction => ({
   name: "Set limits",
   says: `The limits apply at once to all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
   fields: fields.map(([name, label, unit]) => (

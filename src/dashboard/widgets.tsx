@@ -1,18 +1,18 @@
 import { type ComponentChildren, type ComponentProps, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
-import { distance } from "../client/wording/text.ts";
-import type { Query } from "./hooks.ts";
+import { relativeTime } from "../client/wording/text.ts";
+import type { QueryState } from "./hooks.ts";
 import { messageOf } from "./session.ts";
 
 /** The values of a form, by the names of its fields. A box that is not checked is left out. */
-export type Fields = Readonly<Record<string, string>>;
+export type FormValues = Readonly<Record<string, string>>;
 
-type Submit = (fields: Fields, form: HTMLFormElement) => unknown;
+type Submit = (fields: FormValues, form: HTMLFormElement) => unknown;
 
 /** The `onSubmit` of a form that `submit` handles within the dashboard. */
 export const submitTo = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
   event.preventDefault();
-  submit(Object.fromEntries(new FormData(event.currentTarget)) as Fields, event.currentTarget);
+  submit(Object.fromEntries(new FormData(event.currentTarget)) as FormValues, event.currentTarget);
 };
 
 /** Like `submitTo`, for a form that waits for the API. `error` says why the last attempt failed. */
@@ -62,7 +62,7 @@ export const limitIn = (text = "", unit = 1): number | null =>
   text === "" ? null : Math.round(Number(text) * unit);
 
 /** A change that a person confirms in a dialog. */
-export interface Change {
+export interface ConfirmedAction {
   /** The text of the button that opens the dialog, and of the button that confirms. */
   readonly name: string;
   /** The text that says what will happen. */
@@ -73,18 +73,18 @@ export interface Change {
   readonly isFinal?: boolean;
   readonly isDisabled?: boolean;
   /** If it rejects, the dialog shows why, and stays open. */
-  readonly run: (fields: Fields) => Promise<unknown>;
+  readonly run: (fields: FormValues) => Promise<unknown>;
 }
 
 /** Opens the dialog of a change. */
-const Confirm = createContext<(change: Change) => void>(() => undefined);
+const Confirm = createContext<(change: ConfirmedAction) => void>(() => undefined);
 
 /**
  * Shows the dialogs of its children. A dialog that is rendered next to its button would get the style of a table cell, and would
  * vanish with the row.
  */
 export function DialogHost({ children }: { readonly children: ComponentChildren }) {
-  const [change, setChange] = useState<Change | null>(null);
+  const [change, setChange] = useState<ConfirmedAction | null>(null);
   return (
     <Confirm.Provider value={setChange}>
       {children}
@@ -94,7 +94,7 @@ export function DialogHost({ children }: { readonly children: ComponentChildren 
 }
 
 interface ChangeButtonProps {
-  readonly change: Change;
+  readonly change: ConfirmedAction;
   /** Called when the change has succeeded. */
   readonly onDone?: () => void;
   readonly label?: string;
@@ -111,7 +111,14 @@ export function ChangeButton({ change, onDone, label = change.name }: ChangeButt
   );
 }
 
-function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readonly onClose: () => void }) {
+function Dialog({
+  name,
+  says,
+  fields,
+  isFinal,
+  run,
+  onClose,
+}: ConfirmedAction & { readonly onClose: () => void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const close = (): void => dialog.current?.close();
   const { onSubmit, isRunning, error } = useSubmit((values) => run(values).then(close));
@@ -128,7 +135,7 @@ function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readon
         <h2>{name}</h2>
         <p>{says}</p>
         {fields}
-        <Failure of={error} />
+        <ErrorNotice of={error} />
         <div class="row end">
           <button type="button" disabled={isRunning} onClick={close}>
             Cancel
@@ -145,7 +152,7 @@ function Dialog({ name, says, fields, isFinal, run, onClose }: Change & { readon
 interface MenuProps {
   /** What the menu belongs to, for screen readers. */
   readonly of: string;
-  readonly changes: readonly Change[];
+  readonly changes: readonly ConfirmedAction[];
   readonly onDone: () => void;
 }
 
@@ -262,7 +269,7 @@ export function ReaderCard({ kind, name, state, href, children }: ReaderCardProp
 }
 
 /** Says how old an answer is that is not polled, and asks again. */
-export function Refresh({ of: { at, refetch } }: { readonly of: Query<unknown> }) {
+export function Refresh({ of: { at, refetch } }: { readonly of: QueryState<unknown> }) {
   return (
     <div class="row end">
       {at && <span class="state">As of {clockOf(at)}</span>}
@@ -274,7 +281,7 @@ export function Refresh({ of: { at, refetch } }: { readonly of: Query<unknown> }
 }
 
 /** Says what went wrong; nothing if nothing did. */
-export function Failure({ of: error }: { readonly of: unknown }) {
+export function ErrorNotice({ of: error }: { readonly of: unknown }) {
   if (error === undefined) return null;
   return (
     <p role="alert" class="notice bad">
@@ -300,7 +307,7 @@ function Distance({ to: at }: { readonly to: number }) {
     const timer = setInterval(() => setNow(Date.now()), 1_000);
     return () => clearInterval(timer);
   }, []);
-  return Math.abs(at - Date.now()) < 1_000 ? "now" : distance(at);
+  return Math.abs(at - Date.now()) < 1_000 ? "now" : relativeTime(at);
 }
 
 /** The time of day of a time, ms since the epoch: `08:00:00`. */

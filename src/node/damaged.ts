@@ -6,7 +6,7 @@ import type { Host } from "./host.ts";
 import { type Boot, isFault, type Storage } from "./storage/contract.ts";
 
 /** How long another member may take to wake up, ms. */
-const wakeMs = 5_000;
+const WAKE_MS = 5_000;
 
 type Known = Pick<Identity, "configuration" | "configurationIndex">;
 
@@ -41,7 +41,7 @@ export class Damaged {
   alarm(): void {
     if (this.boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))
-      if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, wakeMs, () => {});
+      if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
   }
 
   /** How its status differs from that of a node that is only prepared. Its stored term may be wrong, and would hide the leader. */

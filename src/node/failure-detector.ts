@@ -4,7 +4,7 @@ import type { Answer } from "../protocol/transport/requests.ts";
 import type { NodeDeps } from "./host.ts";
 
 /** A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message. */
-const silenceShare = 0.8;
+const SILENCE_SHARE = 0.8;
 
 /** A ping in flight. */
 interface Ping {
@@ -85,7 +85,7 @@ export class FailureDetector {
   watch(abandon: () => void): () => void {
     const { host, raft, now, enter } = this.#deps;
     const { currentTerm: term } = raft.state;
-    const silenceMs = this.#pingMs * silenceShare;
+    const silenceMs = this.#pingMs * SILENCE_SHARE;
     const overdueAt = now() + 2 * this.#pingMs;
     let checks = 0;
     const check = (): void => {

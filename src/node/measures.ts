@@ -174,8 +174,8 @@ class Histogram implements Durations {
   }
 }
 
-/** The round trip to a peer is the shortest of its last `callsMax` calls. Longer calls include a disk or a busy node. */
-const callsMax = 16;
+/** The round trip to a peer is the shortest of its last `CALLS_MAX` calls. Longer calls include a disk or a busy node. */
+const CALLS_MAX = 16;
 
 /** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long calls to peers take. */
 export class ObjectCounters {
@@ -212,7 +212,7 @@ export class ObjectCounters {
   }
 
   answered(peer: NodeId, ms: number): void {
-    this.#callsMs.set(peer, [...(this.#callsMs.get(peer) ?? []), Math.max(0, ms)].slice(-callsMax));
+    this.#callsMs.set(peer, [...(this.#callsMs.get(peer) ?? []), Math.max(0, ms)].slice(-CALLS_MAX));
   }
 
   /** A peer that does not answer has no round trip. */

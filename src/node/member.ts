@@ -3,7 +3,7 @@ import { mayTrail, type Persist } from "../core/raft/ready.ts";
 import { lowered } from "../core/soft-invariant.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Host } from "./host.ts";
-import { type MessageReply, Outbox } from "./outbox.ts";
+import { CycleOutput, type MessageReply } from "./outbox.ts";
 import { serveCoalesced } from "./requests/serve-command.ts";
 import type { Boot, Write } from "./storage/contract.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
@@ -22,7 +22,7 @@ export class Member {
   readonly deps: MemberDeps;
   #inputs: Input[] = [];
   /** The output of the current cycle. */
-  #outbox = new Outbox();
+  #outbox = new CycleOutput();
   /**
    * What the current cycle has written. `before`: something that is stored before the messages are sent. `behind`: only entries,
    * which are stored after the messages are sent. `removed`: the cycle only removed rows.
@@ -49,7 +49,7 @@ export class Member {
     const inputs = this.#inputs;
     this.#inputs = [];
     this.#wrote = null;
-    const outbox = new Outbox();
+    const outbox = new CycleOutput();
     this.#outbox = outbox;
     const { commitIndex } = raft.state;
     try {

@@ -39,7 +39,7 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers">
 }
 
 /** How long the timer of the deadlines may keep an object without work in memory, ms. */
-const lingerMs = 100;
+const LINGER_MS = 100;
 
 /** The world around a node in a Durable Object, whose output gate holds back what must not leave too early. */
 export class ObjectHost implements Host {
@@ -54,7 +54,7 @@ export class ObjectHost implements Host {
 
   constructor(deps: ObjectDeps) {
     const clock = new Clock(() => this.now());
-    this.#deadlines = new Deadlines(() => clock.now(), lingerMs);
+    this.#deadlines = new Deadlines(() => clock.now(), LINGER_MS);
     this.storage = deps.storage;
     this.ballast = deps.ballast;
     this.archive = deps.bucket && this.#openBucket(deps.bucket, deps);

@@ -21,7 +21,7 @@ const questions: ReadonlySet<Message["type"]> = new Set([
 ]);
 
 /** The output of one cycle, kept until all of its inputs have run. */
-export class Outbox {
+export class CycleOutput {
   readonly #byPeer = new Map<NodeId, Message[]>();
   readonly #replies: MessageReply[] = [];
   readonly reads: AfterPersist["reads"][number][] = [];

@@ -1,12 +1,12 @@
 import { membersOf, suffrageOf } from "../core/raft/configuration.ts";
-import { newestFormat } from "../core/raft/format.ts";
+import { NEWEST_FORMAT } from "../core/raft/format.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
 import type { Boot } from "./storage/contract.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 /** How many tenants a node reports. Each one adds series to the metrics. */
-const tenantsMax = 20;
+const TENANTS_MAX = 20;
 
 /** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
 export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): Status {
@@ -21,7 +21,7 @@ export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): 
     phase,
     clock,
     role: state?.role.name ?? "follower",
-    format: newestFormat,
+    format: NEWEST_FORMAT,
     peers: member === null ? [] : peersOf(member),
     configuration,
     configurationIndex,
@@ -77,7 +77,7 @@ export function measuresOf(member: MemberDeps): MemberMeasures {
   const { raft, counters, limiter, load, storage, storageLimit } = member;
   return {
     ...counters.measures(raft.state),
-    tenants: limiter.busiest(tenantsMax).map((one) => ({ ...one, ...load.of(one.tenant) })),
+    tenants: limiter.busiest(TENANTS_MAX).map((one) => ({ ...one, ...load.of(one.tenant) })),
     storageObsoleteBytes: storage.obsoleteBytes(raft.state.commitIndex),
     storageLimitBytes: storageLimit.highWaterMark,
     storageIsFull: storageLimit.isFull,

@@ -13,7 +13,7 @@ import {
   pathOf,
   paths,
 } from "../protocol/transport/calls.ts";
-import { assertSqlite, classUrl, nodeClass } from "../protocol/transport/classes.ts";
+import { assertSqlite, CLASS_URL, NODE_CLASS } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
@@ -32,7 +32,7 @@ import { SqliteStorage } from "./storage/sqlite.ts";
  * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's maintenance, setting
  * it again costs no more than a write.
  */
-const alarmLostAfterMs = 2_000;
+const ALARM_LOST_AFTER_MS = 2_000;
 
 /**
  * The objects whose last instance ended because their database was full. They could not store this fact. If an object restarts in
@@ -79,7 +79,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     super(ctx, env);
     assertSqlite(ctx);
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
-    this.#alarm = new Alarm((at) => this.#setAlarm(at), alarmLostAfterMs);
+    this.#alarm = new Alarm((at) => this.#setAlarm(at), ALARM_LOST_AFTER_MS);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
     // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
@@ -205,7 +205,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       case paths.abort:
         return this.#abort(new URL(request.url).searchParams.has("erase"));
       default:
-        if (request.url === classUrl) return new Response(nodeClass);
+        if (request.url === CLASS_URL) return new Response(NODE_CLASS);
         return new Response(null, { status: 404 });
     }
   }

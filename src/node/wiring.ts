@@ -18,7 +18,7 @@ import { Replica } from "./reading/replica.ts";
 import { Load } from "./requests/load.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
-import { type CoalescingAppend, Readers, Waiting } from "./requests/waiting.ts";
+import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
 import { Splits } from "./splits/splits.ts";
 import { Splitter } from "./splits/splitter.ts";
 import type { Boot } from "./storage/contract.ts";
@@ -80,7 +80,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
     splitter,
     alarm: new AlarmScheduler(node, clock, tasks),
     replica,
-    readers: new Readers(serving),
+    readers: new WaitingReaders(serving),
     detector,
     recent: new RecentRequests(),
     /** The appends of the current cycle that are not decided yet. */

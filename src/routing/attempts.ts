@@ -1,47 +1,47 @@
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { Command } from "../core/log/types.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimit, describeLimit } from "../protocol/transport/account-limit.ts";
 import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { Call, World } from "./world.ts";
 
 /** The pause between attempts grows by this much with each one, ms. It must stay short for as long as an election takes. */
-const backoffStepMs = 20;
-const backoffMsMax = 250;
+const BACKOFF_STEP_MS = 20;
+const BACKOFF_MS_MAX = 250;
 /** The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case its node hangs. */
-const attemptMsMin = 500;
+const ATTEMPT_MS_MIN = 500;
 
 /** The problem if it is not known whether a request happened. */
-function outcomeUnknown(cause?: unknown): Problem {
+function outcomeUnknown(cause?: unknown): ProblemError {
   const detail = "The answer was lost: this may have happened, or may still happen.";
-  return new Problem("outcome-unknown", detail, { cause });
+  return new ProblemError("outcome-unknown", detail, { cause });
 }
 
 /** The problem for a shard whose members have all lost their storage. Its cause tells it from a shard that only has no leader now. */
-export function shardLost(shard: string): Problem {
+export function shardLost(shard: string): ProblemError {
   const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
-  return new Problem("no-leader", detail, { cause: new Problem("node-lost", detail) });
+  return new ProblemError("no-leader", detail, { cause: new ProblemError("node-lost", detail) });
 }
 
 /** Whether an error is from `shardLost`. */
 export const isShardLost = (error: unknown): boolean =>
-  error instanceof Problem && error.cause instanceof Problem && error.cause.kind === "node-lost";
+  error instanceof ProblemError && error.cause instanceof ProblemError && error.cause.kind === "node-lost";
 
 /** If a limit of the account caused a problem, adds that limit to the problem. */
-export function withLimit(problem: Problem, limit: AccountLimit | undefined): Problem {
+export function withLimit(problem: ProblemError, limit: AccountLimit | undefined): ProblemError {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
   const described = describeLimit(limit, Date.now());
   const members = { ...options.members, account_limit: described };
-  return new Problem(kind, `${message} ${described.detail}`, { ...options, members });
+  return new ProblemError(kind, `${message} ${described.detail}`, { ...options, members });
 }
 
 /** The problem if a limit of the account kept a request from being served. */
-export const limitReached = (limit: AccountLimit | undefined): Problem =>
-  withLimit(new Problem("account-limit", "This can't be served now."), limit);
+export const limitReached = (limit: AccountLimit | undefined): ProblemError =>
+  withLimit(new ProblemError("account-limit", "This can't be served now."), limit);
 
-export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): Problem {
+export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): ProblemError {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
   const noLeader = `No leader of the cluster ${cluster} answered in time. Its status shows which nodes answer.`;
@@ -71,7 +71,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
     "no-such-peer": ["no-leader", noLeader],
     "no-such-cluster": ["no-leader", noLeader],
   };
-  return new Problem(...problems[reason]);
+  return new ProblemError(...problems[reason]);
 }
 
 /** The attempts of one call. */
@@ -106,7 +106,7 @@ export class Attempts {
     const leftMs = this.leftMs();
     if (leftMs <= 0) throw this.problem();
     if (!mayRepeat) return leftMs;
-    return Math.min(leftMs, waitMs + Math.max((leftMs - waitMs) / 2, attemptMsMin));
+    return Math.min(leftMs, waitMs + Math.max((leftMs - waitMs) / 2, ATTEMPT_MS_MIN));
   }
 
   /** Notes why the last attempt failed. */
@@ -137,12 +137,12 @@ export class Attempts {
     this.#attempts++;
     if (isNamed && this.#attempts === 1) return;
     const backoffMs =
-      Math.min(backoffMsMax, backoffStepMs * this.#attempts) * (0.5 + this.#world.random() / 2);
+      Math.min(BACKOFF_MS_MAX, BACKOFF_STEP_MS * this.#attempts) * (0.5 + this.#world.random() / 2);
     await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
   }
 
   /** The problem that all attempts result in. `known` replaces the problem of the last failure. */
-  problem(known?: Problem): Problem {
+  problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);
     return known ?? failureProblem(this.#last, this.#cluster);
@@ -202,4 +202,4 @@ const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
 ]);
 
 /** Stands for an answer that did not arrive. */
-export const lost: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };
+export const lostAnswer: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };

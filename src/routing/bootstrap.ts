@@ -1,14 +1,20 @@
 import { clusterNameOf } from "../core/log/slot.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../core/raft/configuration.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
 import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";
-import { membersFound, type ShardStatus, shardStatus, statusOf, tryBootstrapRecord } from "./shard-status.ts";
+import {
+  fetchNodeStatus,
+  membersFound,
+  type ShardStatus,
+  shardStatus,
+  tryBootstrapRecord,
+} from "./shard-status.ts";
 import type { Nodes } from "./world.ts";
 
 /**
@@ -43,7 +49,7 @@ export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomp
     return await within(timeoutMs, work, late);
   } catch (cause) {
     if (!(cause instanceof TransportError)) throw cause;
-    throw withLimit(new Problem("cluster-incomplete", incomplete, { cause }), cause.limit);
+    throw withLimit(new ProblemError("cluster-incomplete", incomplete, { cause }), cause.limit);
   }
 }
 
@@ -96,7 +102,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly Nod
   const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
   if (lost.length === 0) return;
   const detail = `The shard ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
-  throw new Problem("node-lost", detail, { members: { nodes: lost } });
+  throw new ProblemError("node-lost", detail, { members: { nodes: lost } });
 }
 
 async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise<void> {
@@ -109,11 +115,11 @@ async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise
 export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<void> {
   if (await nodes.start(member)) return;
   const detail = `Node ${member.id} of the shard ${member.shard} lost its storage while it was set up.`;
-  throw new Problem("node-lost", detail, { members: { nodes: [member.id] } });
+  throw new ProblemError("node-lost", detail, { members: { nodes: [member.id] } });
 }
 
 /** How long a lost node may take to show that it has nothing, ms. */
-const lostNodeMs = 1_000;
+const LOST_NODE_MS = 1_000;
 
 /**
  * Leaves node tombstones: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
@@ -130,7 +136,7 @@ export async function leaveTombstones(
   const { members, regions, shards } = shard;
   const former = members.filter(({ id }) => !isMember(indexed.configuration, id));
   const leave = async (node: NodeAddress): Promise<void> => {
-    if ((await statusOf(nodes, node, lostNodeMs)) !== "absent") return;
+    if ((await fetchNodeStatus(nodes, node, LOST_NODE_MS)) !== "absent") return;
     const { configuration, configurationIndex } = indexed;
     await nodes.prepare(node, { ...node, ...inIdentity(shards), regions, configuration, configurationIndex });
     await nodes.start(node);
@@ -139,10 +145,10 @@ export async function leaveTombstones(
   // A change must not wait for a lost region. The next change of members tries all of this again.
   await Promise.allSettled([
     ...former.map(leave),
-    tryBootstrapRecord(nodes, shard, { shards, lastId }, lostNodeMs),
+    tryBootstrapRecord(nodes, shard, { shards, lastId }, LOST_NODE_MS),
   ]);
 }
 
 /** The problem if the variables have changed since the bootstrap began. */
-const begunOtherwise = ({ name }: Shard): Problem =>
-  new Problem("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);
+const begunOtherwise = ({ name }: Shard): ProblemError =>
+  new ProblemError("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);

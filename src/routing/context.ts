@@ -2,7 +2,7 @@ import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core
 import type { Settings } from "../core/log/settings.ts";
 import type { Command } from "../core/log/types.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
-import type { Problem } from "../protocol/http/problem.ts";
+import type { ProblemError } from "../protocol/http/problem.ts";
 import type { ResultOf } from "../protocol/transport/answers.ts";
 import type {
   Description,
@@ -29,7 +29,7 @@ export interface RequestContext {
 }
 
 /** How long the check of a changed jurisdiction may take, ms. */
-const checkMs = 5_000;
+const CHECK_MS = 5_000;
 
 /** The variable `TIMBERLINE_JURISDICTION`, as each isolate has used it so far. */
 const jurisdictions = new WeakMap<Api, string>();
@@ -44,7 +44,7 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
   const { TIMBERLINE_JURISDICTION: jurisdiction = "" } = env;
   if (jurisdiction !== (jurisdictions.get(api) ?? jurisdiction)) {
     const asked = Promise.all(shard.members.map((member) => nodes.status(member)));
-    await reachingAll(checkMs, asked, "TIMBERLINE_JURISDICTION has changed, and can't be checked now.");
+    await reachingAll(CHECK_MS, asked, "TIMBERLINE_JURISDICTION has changed, and can't be checked now.");
   }
   jurisdictions.set(api, jurisdiction);
   return shard;
@@ -164,7 +164,7 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
 export async function execute<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,
-  explain: (refusal: Refusal, log: string) => Problem = refusalProblem,
+  explain: (refusal: Refusal, log: string) => ProblemError = refusalProblem,
 ): Promise<DoneOutcome<C>> {
   const outcome = await api.shards.command(call, shard, command);
   if (!isRefused(outcome)) return outcome;
@@ -196,20 +196,20 @@ export function waitWithin({ ttlS }: Settings, waitMs: number): number {
  * How many times one request may renew a log. Each renewal is a write. Without this limit, one request for a log with a short
  * time to live could cause very many writes.
  */
-export const renewalsMax = 8;
+export const RENEWALS_MAX = 8;
 
 /**
  * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that its reader has
  * most of the time to live to ask again.
  */
 export const lastsWithin = (settings: Settings, ms: number): number =>
-  Math.min(ms, Math.round((renewalsMax - 0.8) * waitWithin(settings, ms)));
+  Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * waitWithin(settings, ms)));
 
 /**
  * Describes a log that has not expired, as of a committed index. `touch`: this counts as a read. Throws the problems
  * `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a command.
  */
-export async function describeLog(
+export async function fetchDescription(
   ctx: RequestContext,
   name: string,
   options: Freshness,

@@ -61,9 +61,9 @@ export class HedgedCalls<T> {
 }
 
 /** The time between two probes of a silent node or region, ms. */
-const probeEveryMs = 1_000;
+const PROBE_EVERY_MS = 1_000;
 /** How long all members of a shard must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
-const statusCheckMs = 5_000;
+const STATUS_CHECK_MS = 5_000;
 
 /** What shows that a node is at work. Times are in ms. */
 interface Liveness {
@@ -106,7 +106,7 @@ export class SilentNodes {
   }
 
   #silence(node: NodeAddress, now: number): void {
-    for (const key of [nameOf(node), node.region]) this.#probeAt.set(key, now + probeEveryMs);
+    for (const key of [nameOf(node), node.region]) this.#probeAt.set(key, now + PROBE_EVERY_MS);
   }
 
   /** `isLeaderless` is null if the answer does not show that. */
@@ -187,16 +187,16 @@ export class SilentNodes {
       .map(({ id }) => id);
   }
 
-  /** Whether to probe a node now. True once in `probeEveryMs` for a silent region, or for a silent node in a region that answers. */
+  /** Whether to probe a node now. True once in `PROBE_EVERY_MS` for a silent region, or for a silent node in a region that answers. */
   takeProbe(node: NodeAddress, now: number): boolean {
     if (!this.isSuspect(node)) return false;
     const key = this.#probeAt.has(node.region) ? node.region : nameOf(node);
     if (now < (this.#probeAt.get(key) ?? 0)) return false;
-    this.#probeAt.set(key, now + probeEveryMs);
+    this.#probeAt.set(key, now + PROBE_EVERY_MS);
     return true;
   }
 
-  /** Whether to check a shard's status. True once in `statusCheckMs`, while all its members are silent or know no leader. */
+  /** Whether to check a shard's status. True once in `STATUS_CHECK_MS`, while all its members are silent or know no leader. */
   takeStatusCheck({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#statusCheckAt.delete(name);
@@ -204,7 +204,7 @@ export class SilentNodes {
     }
     const at = this.#statusCheckAt.get(name);
     if (at !== undefined && now < at) return false;
-    this.#statusCheckAt.set(name, now + statusCheckMs);
+    this.#statusCheckAt.set(name, now + STATUS_CHECK_MS);
     return at !== undefined;
   }
 

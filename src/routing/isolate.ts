@@ -2,7 +2,6 @@ import type { Outcome } from "../core/log/outcome.ts";
 import type { AppendCommand } from "../core/log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import {
-  abortNode,
   askBootstrapRecord,
   askNode,
   linkTo,
@@ -10,6 +9,7 @@ import {
   nodeStatus,
   openSocket,
   prepareNode,
+  requestAbort,
   startNode,
 } from "../protocol/transport/calls.ts";
 import { isFailure } from "../protocol/transport/requests.ts";
@@ -44,7 +44,7 @@ export function objectNodes(env: NodesEnv): Nodes {
     bootstrapRecord: (address, update) => askBootstrapRecord(namespace, address, update),
     socket: (address, opening, timeoutMs, slow) =>
       openSocket(namespace, address, opening, timeoutMs, reportingSlow(slow)),
-    abort: (address, erase) => abortNode(namespace, address, erase),
+    abort: (address, erase) => requestAbort(namespace, address, erase),
   };
 }
 

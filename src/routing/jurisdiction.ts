@@ -1,5 +1,5 @@
 import { firstSlotOf } from "../core/log/slot.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { jurisdictionOf } from "../protocol/platform/placement.ts";
 import { isLocal } from "../protocol/platform/vars.ts";
@@ -23,7 +23,7 @@ export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): Dura
     // Plain workerd has no jurisdictions, and a project must run there with the variables of its deployment.
     if (isLocal(env)) return objects;
     const how = 'On your own machine, put the line TIMBERLINE_JURISDICTION="" into .dev.vars.';
-    throw new Problem("misconfigured", `This runtime has no jurisdictions. ${how}`, { cause: error });
+    throw new ProblemError("misconfigured", `This runtime has no jurisdictions. ${how}`, { cause: error });
   }
 }
 
@@ -70,7 +70,7 @@ async function ask(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<v
     found === ""
       ? `The cluster ${holder.shard} was made without a jurisdiction. Remove TIMBERLINE_JURISDICTION = "${own}"`
       : `The cluster ${holder.shard} was made in the jurisdiction ${found}. Set TIMBERLINE_JURISDICTION = "${found}" again`;
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,
   );

@@ -22,7 +22,7 @@ interface Hint {
 }
 
 /** How long a window is used, ms. An idle leader loses its memory after ten seconds, and a window that it lacks costs a round trip. */
-const windowMs = 5_000;
+const WINDOW_MS = 5_000;
 
 const noHint: Hint = { leader: null, isDoubtful: false };
 
@@ -55,7 +55,7 @@ export class LeaderHints {
   /** The window of the last known leader, if it probably still has it. */
   window(shard: Shard, now: number): string | null {
     const { window } = this.#of(shard);
-    return window !== undefined && now - window.at < windowMs ? window.id : null;
+    return window !== undefined && now - window.at < WINDOW_MS ? window.id : null;
   }
 
   /** `target` has executed a command. */

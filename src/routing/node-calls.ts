@@ -2,16 +2,16 @@ import { distance } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { lost } from "./attempts.ts";
+import { lostAnswer } from "./attempts.ts";
 import { hedgeMsOf, type SilentNodes } from "./hedging.ts";
 import type { LeaderHints, Target } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Shard } from "./shard.ts";
-import { nodesSeenBy, statusOf, tryBootstrapRecord } from "./shard-status.ts";
+import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
 import type { Call, World } from "./world.ts";
 
 /** The time limit of a probe, and to wake a follower, ms. */
-const probeMs = 1_000;
+const PROBE_MS = 1_000;
 
 /** What the requests of one isolate have learned from the nodes: who the members are, who leads, and who is silent. */
 export interface RoutingState {
@@ -81,7 +81,7 @@ export class NodeCalls {
       if (!(error instanceof TransportError)) throw error;
       silent.missed(node, now());
       void this.discover();
-      return lost;
+      return lostAnswer;
     }
   }
 
@@ -104,7 +104,7 @@ export class NodeCalls {
     const timeoutMs = (call.deadline - state.world.now()) / 2;
     const isOther = ({ id }: NodeAddress): boolean => id !== known.id;
     const ask = async (node: NodeAddress): Promise<void> => {
-      const status = await statusOf(call.nodes, node, timeoutMs);
+      const status = await fetchNodeStatus(call.nodes, node, timeoutMs);
       if (typeof status === "object") state.membership.learnFromStatus(shard, status);
       if (this.present.members.some(isOther)) onFound();
     };
@@ -122,7 +122,7 @@ export class NodeCalls {
 
   /** Wakes a follower. If the leader died while the shard slept, a follower must be awake to start an election. */
   async wake(node: NodeAddress): Promise<void> {
-    const timeoutMs = Math.min(probeMs, this.call.deadline - this.state.world.now());
+    const timeoutMs = Math.min(PROBE_MS, this.call.deadline - this.state.world.now());
     if (timeoutMs > 0) await this.ask({ node, mayForward: false }, { kind: "read-index" }, timeoutMs);
   }
 
@@ -131,7 +131,7 @@ export class NodeCalls {
     const withoutTenant = new NodeCalls(this.state, { ...this.call, header: {} }, this.shard);
     // The request itself looks for other members, if it has to.
     withoutTenant.#discovery = Promise.resolve();
-    return withoutTenant.ask({ node, mayForward: false }, { kind: "leader" }, probeMs).then(
+    return withoutTenant.ask({ node, mayForward: false }, { kind: "leader" }, PROBE_MS).then(
       ({ kind }) => kind === "leader",
       () => false,
     );

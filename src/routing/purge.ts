@@ -1,4 +1,4 @@
-import { firstSlotOf, SLOTS, shardIdAt, shardNameAt, shardsMax } from "../core/log/slot.ts";
+import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../core/log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
@@ -8,7 +8,7 @@ import { recordAddressOf, type Shard, shardOf } from "./shard.ts";
 import type { Call } from "./world.ts";
 
 /** What one purge has erased. */
-export interface Purged {
+export interface PurgeResult {
   /** The ids of the shards that had nodes, in the order of their slots. */
   readonly shards: readonly string[];
   readonly nodes: number;
@@ -20,7 +20,7 @@ export interface Purged {
  * own. An object that names others is erased after them, so a call that has failed can be repeated. Throws `TransportError`, and
  * the problem `misconfigured` if the cluster is in another jurisdiction.
  */
-export async function purgeCluster(call: Call, cluster: Shard): Promise<Purged> {
+export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeResult> {
   const { env } = call;
   const erased = await new Eraser(call, cluster).eraseAll();
   // Only now no leader writes segments any more.
@@ -39,7 +39,7 @@ class Eraser {
    * The highest known node number of each shard, by its first slot. It begins with the slots at which shards usually begin, because
    * the nodes that knew of a split may be lost.
    */
-  readonly #lastIds = new Map(Array.from({ length: shardsMax }, (_, at) => [(at * SLOTS) / shardsMax, 0]));
+  readonly #lastIds = new Map(Array.from({ length: SHARDS_MAX }, (_, at) => [(at * SLOTS) / SHARDS_MAX, 0]));
   /** The shards that the present round has begun to erase, by their first slots. */
   readonly #begun = new Map<number, Promise<void>>();
   readonly #erased: NodeAddress[] = [];
@@ -50,7 +50,7 @@ class Eraser {
   }
 
   /** Goes on until a whole round finds no node. Only a node sets up others, so none comes after that. */
-  async eraseAll(): Promise<Omit<Purged, "segments">> {
+  async eraseAll(): Promise<Omit<PurgeResult, "segments">> {
     for (let before = -1; before < this.#erased.length; ) {
       before = this.#erased.length;
       this.#begun.clear();

@@ -1,5 +1,5 @@
 import { firstSlotOf } from "../core/log/slot.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { type Attempts, shardLost } from "./attempts.ts";
@@ -7,8 +7,8 @@ import { bootstrap } from "./bootstrap.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import {
-  type Discovery,
   isLed,
+  type NodeDiscovery,
   nodesSeenBy,
   orElse,
   type ShardStatus,
@@ -48,7 +48,7 @@ async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempt
   try {
     await bootstrap(call.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);
   } catch (error) {
-    if (!(error instanceof Problem) || error.kind === "misconfigured") throw error;
+    if (!(error instanceof ProblemError) || error.kind === "misconfigured") throw error;
     const { cause } = error;
     if (!(cause instanceof TransportError) || cause.limit === undefined) return;
     attempts.note("account-limit", cause.limit);
@@ -77,7 +77,7 @@ export async function checkStatus(
   // If the only known node hangs, nobody else can name the members that were added since.
   const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
   // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has the records.
-  const discover: Discovery = async (ask, asked, found) => {
+  const discover: NodeDiscovery = async (ask, asked, found) => {
     await orElse(patienceMs, asked, null);
     if (isLed(found)) return;
     const record = await tryBootstrapRecord(call.nodes, shard, null, (until - world.now()) / 2);

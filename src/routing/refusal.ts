@@ -1,13 +1,13 @@
 import type { Refusal } from "../core/log/outcome.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import { Problem } from "../protocol/http/problem.ts";
-import type { Page, PageStart } from "../protocol/transport/requests.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
+import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
 
 /** The problem for a refusal. It has the refusal's name, except for `batch-too-large`. */
-export function refusalProblem(refusal: Refusal, log: string): Problem {
+export function refusalProblem(refusal: Refusal, log: string): ProblemError {
   const { reason } = refusal;
   const detail = (details[reason] as Detail<Refusal>)(refusal, log);
-  return new Problem(reason === "batch-too-large" ? "too-large" : reason, detail, {
+  return new ProblemError(reason === "batch-too-large" ? "too-large" : reason, detail, {
     members: membersOf(refusal),
   });
 }
@@ -63,14 +63,14 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
 };
 
 /** The problem for a number that no member has. */
-export function nodeNotFound(shard: string, id: NodeId): Problem {
-  return new Problem("node-not-found", `The cluster ${shard} has no node ${id}.`);
+export function nodeNotFound(shard: string, id: NodeId): ProblemError {
+  return new ProblemError("node-not-found", `The cluster ${shard} has no node ${id}.`);
 }
 
 /** Throws the problems `beyond-tail` and `trimmed` if a page can't begin where asked for. */
-export function assertWithin(
+export function assertInRange(
   from: PageStart,
-  { earliest, tail, from: first }: Pick<Page, "earliest" | "tail" | "from">,
+  { earliest, tail, from: first }: Pick<PageResult, "earliest" | "tail" | "from">,
   log: string,
 ): void {
   if (from.at === "snapshot" && first < earliest)

@@ -11,7 +11,7 @@ import type {
   Request,
 } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import { Attempts, failureProblem, lost } from "./attempts.ts";
+import { Attempts, failureProblem, lostAnswer } from "./attempts.ts";
 import { SilentNodes } from "./hedging.ts";
 import { LeaderHints } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
@@ -20,7 +20,7 @@ import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
 import { socketToAny, toAny } from "./to-any.ts";
-import { LeaderCall, type LeaderRequest } from "./to-leader.ts";
+import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
 import type { Call, World } from "./world.ts";
 
 /**
@@ -45,7 +45,7 @@ export class Router {
    * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, `moved`, and
    * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.
    */
-  toLeader<R extends LeaderRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
+  toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
     return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();
   }
 
@@ -76,7 +76,7 @@ export class Router {
     const timeoutMs = call.deadline - this.#state.world.now();
     const answer = await new NodeCalls(this.#state, call, shard).ask(target, request, timeoutMs);
     if (answer.kind !== "failure") return answer;
-    throw failureProblem(answer === lost ? "not-leader" : answer.reason, shard.name, answer.limit);
+    throw failureProblem(answer === lostAnswer ? "not-leader" : answer.reason, shard.name, answer.limit);
   }
 
   /** The status of all nodes that answer in time. `heard` gets each one at once. */

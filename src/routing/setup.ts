@@ -3,15 +3,15 @@
  */
 
 import { declarations } from "../protocol/handlers/declarations.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
-import { type Binding, classOf, classUrl, howToBind, noSqlite } from "../protocol/transport/classes.ts";
+import { type BindingName, CLASS_URL, classOf, howToBind, NO_SQLITE } from "../protocol/transport/classes.ts";
 import { inTime } from "../protocol/transport/time.ts";
 import { inJurisdiction } from "./jurisdiction.ts";
 
 /** How long an object may take to name its class, ms. After that it gets the benefit of the doubt. */
-const probeMs = 2_000;
+const PROBE_MS = 2_000;
 
 /** Whether the runners were checked too, by the binding of the nodes. New variables bring new bindings. */
 const checked = new WeakMap<object, boolean>();
@@ -40,18 +40,18 @@ async function check(env: Env, exports: object, hasHandlers: boolean): Promise<v
   checked.set(env.TIMBERLINE_NODES, hasHandlers);
 }
 
-async function checkBinding(env: Env, binding: Binding, exports: object): Promise<void> {
+async function checkBinding(env: Env, binding: BindingName, exports: object): Promise<void> {
   const objects = env[binding];
   const id = sampleId(objects);
   if (objects === undefined || id === null) {
     const detail = `The Worker has no Durable Object binding ${binding}. ${howToBind(binding)}`;
-    throw new Problem("misconfigured", detail);
+    throw new ProblemError("misconfigured", detail);
   }
   // In the usual set-up this needs no call. But the class may have another name, or be in another Worker.
   if (trustsExports && id === sampleId(Reflect.get(exports, classOf[binding]))) return;
   if (probed.has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
-  if (fault !== null) throw new Problem("misconfigured", fault);
+  if (fault !== null) throw new ProblemError("misconfigured", fault);
   probed.add(binding + id);
 }
 
@@ -62,16 +62,16 @@ function sampleId(objects: DurableObjectNamespace | undefined): string | null {
 }
 
 /** Asks an object for its class, and returns what is wrong. A new object is near, and stores nothing. */
-async function probe(objects: DurableObjectNamespace, binding: Binding): Promise<string | null> {
+async function probe(objects: DurableObjectNamespace, binding: BindingName): Promise<string | null> {
   const name = classOf[binding];
   const wrongClass = `${binding} is bound to another class than ${name}. ${howToBind(binding)}`;
   const ask = async (signal: AbortSignal): Promise<string> =>
-    (await objects.get(objects.newUniqueId()).fetch(classUrl, { signal })).text();
+    (await objects.get(objects.newUniqueId()).fetch(CLASS_URL, { signal })).text();
   try {
-    return (await inTime(probeMs, ask)) === name ? null : wrongClass;
+    return (await inTime(PROBE_MS, ask)) === name ? null : wrongClass;
   } catch (error) {
     const text = String(error);
-    if (text.includes(noSqlite)) return noSqlite;
+    if (text.includes(NO_SQLITE)) return NO_SQLITE;
     if (/(export|define|implement)s? a `?fetch/.test(text)) return wrongClass;
     if (text.includes(name) && /does not (export|define)/.test(text))
       return `The Worker does not export ${name}. Add to its main file: export { ${name} } from "timberline";`;

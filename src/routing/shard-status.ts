@@ -31,7 +31,7 @@ export interface ShardStatus {
 }
 
 /** Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
-export type Discovery = (
+export type NodeDiscovery = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
   found: ShardStatus["found"],
@@ -46,7 +46,7 @@ export async function shardStatus(
   members: readonly NodeAddress[],
   timeoutMs: number,
   heard?: (status: Status) => void,
-  discover?: Discovery,
+  discover?: NodeDiscovery,
   graceMs?: number,
 ): Promise<ShardStatus> {
   const majority = Promise.withResolvers<void>();
@@ -57,7 +57,7 @@ export async function shardStatus(
   const ask = async (member: NodeAddress, waitMs: number): Promise<void> => {
     if (found.has(member.id)) return;
     found.set(member.id, "unreachable");
-    const answer = await statusOf(nodes, member, waitMs, (error) => errors.set(member.id, error));
+    const answer = await fetchNodeStatus(nodes, member, waitMs, (error) => errors.set(member.id, error));
     found.set(member.id, answer);
     if (typeof answer === "string") return;
     heard?.(answer);
@@ -72,7 +72,7 @@ export async function shardStatus(
     if ((await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null) return all;
     // The nodes that have answered may have been in the middle of an election.
     const again = members.filter(({ id }) => typeof found.get(id) === "object");
-    for (const status of await Promise.all(again.map((one) => statusOf(nodes, one, graceMs))))
+    for (const status of await Promise.all(again.map((one) => fetchNodeStatus(nodes, one, graceMs))))
       if (typeof status === "object") found.set(status.identity.id, status);
     return [...found.values()].some((one) => typeof one === "object" && agreesWith(one, found)) ? null : all;
   };
@@ -123,7 +123,7 @@ export function isLed(found: ShardStatus["found"]): boolean {
 }
 
 /** Whether all members answered that they belong to no shard. A silent node that was added later may be a member too. */
-export function isEmpty({ found, configuration }: ShardStatus): boolean {
+export function isUninitialized({ found, configuration }: ShardStatus): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
   return (
@@ -146,7 +146,7 @@ function addressesOf(shard: string, configuration: Configuration): readonly Node
 }
 
 /** A node's status, if it answers within `timeoutMs`. */
-export async function statusOf(
+export async function fetchNodeStatus(
   nodes: Nodes,
   member: NodeAddress,
   timeoutMs: number,
@@ -193,10 +193,10 @@ export function nodesSeenBy(
 }
 
 /** How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node that is only slow. */
-const searchStepMs = 3_000;
+const SEARCH_STEP_MS = 3_000;
 
 /** A search ends at this many silent nodes. They may be all the members, and the numbers after them unused. */
-const silentMax = 3;
+const SILENT_MAX = 3;
 
 /**
  * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
@@ -211,29 +211,29 @@ export async function search(
   known: readonly NodeAddress[],
   heard: (status: Status) => void,
 ): Promise<{ readonly seen: ShardStatus; readonly shards: number | null }> {
-  const asking = tryBootstrapRecord(nodes, shard, null, searchStepMs);
+  const asking = tryBootstrapRecord(nodes, shard, null, SEARCH_STEP_MS);
   const later = asking.then((record) => nodesSeenBy(record, shard));
-  const discover: Discovery = async (ask) => ask(await later, searchStepMs);
-  let seen = await shardStatus(nodes, [...known, ...shard.members], searchStepMs, heard, discover);
+  const discover: NodeDiscovery = async (ask) => ask(await later, SEARCH_STEP_MS);
+  let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, heard, discover);
   const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
   // Only answers that come after the bootstrap record show a loss, because another caller may be setting the nodes up.
-  if (record !== null && isEmpty(seen)) seen = await shardStatus(nodes, asked, searchStepMs, heard);
+  if (record !== null && isUninitialized(seen)) seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, heard);
   // Only the shards of the bootstrap get requests before they are set up.
   const mayBeNew = !shard.isSplitOff;
-  if (mayBeNew && record === null && isEmpty(seen))
+  if (mayBeNew && record === null && isUninitialized(seen))
     return { seen: { ...seen, emptiness: "new" }, shards: null };
   const isKnown = record !== null && record !== "unreachable";
   if (mayBeNew && !isKnown) return { seen, shards: null };
   let silent = 0;
   const last = Math.max(...seen.found.keys());
-  for (let id = last + 1; isEmpty(seen) && id <= last + NODES_MAX && silent < silentMax; id += 1) {
+  for (let id = last + 1; isUninitialized(seen) && id <= last + NODES_MAX && silent < SILENT_MAX; id += 1) {
     const next = { shard: shard.name, id, region: "" };
-    const status = await statusOf(nodes, next, searchStepMs);
+    const status = await fetchNodeStatus(nodes, next, SEARCH_STEP_MS);
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
-    seen = await shardStatus(nodes, asked, searchStepMs, heard);
+    seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, heard);
   }
   const { shards } = isKnown ? record : shard;
-  return { seen: silent === 0 && isEmpty(seen) ? { ...seen, emptiness: "lost" } : seen, shards };
+  return { seen: silent === 0 && isUninitialized(seen) ? { ...seen, emptiness: "lost" } : seen, shards };
 }

@@ -1,10 +1,10 @@
 import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
-import { aliasCommand, clusterNameOf, firstSlotOf, shardsMax, slotOf, slotOfLog } from "../core/log/slot.ts";
+import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../core/log/slot.ts";
 import { createCommand, sourceOf } from "../core/log/state.ts";
 import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
-import { Problem } from "../protocol/http/problem.ts";
+import { ProblemError } from "../protocol/http/problem.ts";
 import { isMissing, type ResultOf } from "../protocol/transport/answers.ts";
 import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
@@ -41,10 +41,10 @@ function recordBytesIn(result: QueryResult): number {
 }
 
 /** The most aliases that are remembered. If there are more, all are forgotten. */
-const aliasesMax = 10_000;
+const ALIASES_MAX = 10_000;
 
 /** The most times that a request is redirected. Each shard can name a split that the isolate did not know, and an alias. */
-const hopsMax = 2 * shardsMax + 1;
+const HOPS_MAX = 2 * SHARDS_MAX + 1;
 
 /**
  * Sends the requests about a log to the shard that holds it (decision 24). That is the shard with the slot of the log's name,
@@ -104,7 +104,7 @@ export class Shards {
     isRepeatable = false,
   ): Promise<Routed<A>> {
     let call = first;
-    for (let hops = 0; hops < hopsMax; hops += 1) {
+    for (let hops = 0; hops < HOPS_MAX; hops += 1) {
       const location = this.locate(cluster, name);
       const { shard, alias } = location;
       try {
@@ -124,7 +124,7 @@ export class Shards {
         call = { ...call, mayHaveHappened: true };
       }
     }
-    throw new Error(`no shard has answered for ${name} after ${hopsMax} calls`);
+    throw new Error(`no shard has answered for ${name} after ${HOPS_MAX} calls`);
   }
 
   /** The location of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
@@ -138,7 +138,7 @@ export class Shards {
 
   /** Notes an alias that a shard has reported. */
   learn(cluster: Shard, name: string, slot: number): void {
-    if (this.#aliases.size >= aliasesMax) this.#aliases.clear();
+    if (this.#aliases.size >= ALIASES_MAX) this.#aliases.clear();
     this.#aliases.set(keyOf(cluster, name), slot);
   }
 
@@ -230,8 +230,8 @@ function shardAt(shards: readonly Shard[], slot: number): Shard {
   return shard;
 }
 
-const isProblem = (error: unknown, kind: Problem["kind"]): boolean =>
-  error instanceof Problem && error.kind === kind;
+const isProblem = (error: unknown, kind: ProblemError["kind"]): boolean =>
+  error instanceof ProblemError && error.kind === kind;
 
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
 

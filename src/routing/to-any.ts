@@ -81,7 +81,7 @@ function readOrder(calls: NodeCalls): readonly NodeAddress[] {
 }
 
 /** How long one node may take to accept a socket, ms. */
-const openingMsMax = 2_000;
+const OPENING_MS_MAX = 2_000;
 
 /** Which node, for a WebSocket. As `toAny`, but each node is asked only once, and a socket that opens second is closed. */
 export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
@@ -112,7 +112,7 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
     const node = leftMs > 0 ? socketOrder(calls).find(({ id }) => !asked.has(id)) : undefined;
     if (node !== undefined) {
       asked.add(node.id);
-      hedged.start(node, (onSlow) => open(node, Math.min(leftMs, openingMsMax), onSlow));
+      hedged.start(node, (onSlow) => open(node, Math.min(leftMs, OPENING_MS_MAX), onSlow));
     }
     if (hedged.size === 0 && !hedged.hasResult)
       throw failureProblem(isFull ? "too-many-readers" : "not-leader", clusterNameOf(shard.name));

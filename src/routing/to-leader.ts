@@ -1,6 +1,6 @@
 import type { AppendCommand, Command } from "../core/log/types.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import { nullIfProblem, Problem } from "../protocol/http/problem.ts";
+import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { NoSqliteError } from "../protocol/transport/classes.ts";
@@ -16,7 +16,7 @@ import type {
   TransferRequest,
 } from "../protocol/transport/requests.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
-import { Attempts, canRepeat, isFinal, lost } from "./attempts.ts";
+import { Attempts, canRepeat, isFinal, lostAnswer } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
 import { type NodeCalls, waitMsOf } from "./node-calls.ts";
@@ -24,7 +24,7 @@ import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { toAny } from "./to-any.ts";
 
-export type LeaderRequest =
+export type RoutedRequest =
   | CommandRequest
   | CommandsRequest
   | TransferRequest
@@ -34,13 +34,13 @@ export type LeaderRequest =
   | IdleRequest;
 
 /** A request that can't be sent again waits at least this many hedge delays for its answer, even if another node leads by now. */
-const patience = 3;
+const PATIENCE = 3;
 
 /**
  * One request on its way to the leader of a shard (decision 33). A request that may have happened is sent again only if that can't
  * make it happen twice. Any other request goes only to a node that is known to lead, so no other node's failure leaves it in doubt.
  */
-export class LeaderCall<R extends LeaderRequest> {
+export class LeaderCall<R extends RoutedRequest> {
   readonly #calls: NodeCalls;
   readonly #request: R;
   readonly #attempts: Attempts;
@@ -66,7 +66,7 @@ export class LeaderCall<R extends LeaderRequest> {
       const answer = await this.#untilAnswered();
       if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
     } catch (error) {
-      const saysNothingHappened = error instanceof Problem || error instanceof NoSqliteError;
+      const saysNothingHappened = error instanceof ProblemError || error instanceof NoSqliteError;
       if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
     }
     throw attempts.problem();
@@ -115,7 +115,7 @@ export class LeaderCall<R extends LeaderRequest> {
   /** Where to go after a failure. Throws if the request is over. */
   async #nextTarget(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
     const [calls, attempts] = [this.#calls, this.#attempts];
-    const request: LeaderRequest = this.#request;
+    const request: RoutedRequest = this.#request;
     const { hints } = calls.state;
     const { reason, limit } = failure;
     if (reason === "no-such-peer" && request.kind === "transfer")
@@ -159,7 +159,7 @@ export class LeaderCall<R extends LeaderRequest> {
    * learns one for the next append.
    */
   #takeShortcut(target: Target): NodeAddress | null {
-    const request: LeaderRequest = this.#request;
+    const request: RoutedRequest = this.#request;
     if (request.kind !== "command" || request.command.kind !== "append") return null;
     const { location } = this.#calls.call;
     if (location === null || this.#identity !== null || !this.#isKnownLeader(target)) return null;
@@ -184,7 +184,7 @@ export class LeaderCall<R extends LeaderRequest> {
   /** Asks a follower, and counts the call as lost as soon as it is slow. */
   #askFollower(node: NodeAddress): Promise<AnswerOf<R>> {
     return new Promise((resolve, reject) => {
-      this.#ask({ node, mayForward: true }, () => resolve(lost)).then(resolve, reject);
+      this.#ask({ node, mayForward: true }, () => resolve(lostAnswer)).then(resolve, reject);
     });
   }
 
@@ -203,7 +203,7 @@ export class LeaderCall<R extends LeaderRequest> {
         const leader = await this.#otherLeader(target.node, sentAt, isOver);
         if (isOver()) return;
         state = leader === null ? "waiting" : "over";
-        if (leader !== null) resolve({ ...lost, leader });
+        if (leader !== null) resolve({ ...lostAnswer, leader });
       };
       this.#ask(target, () => void watch().catch(reject)).then((answer) => {
         state = "over";
@@ -232,7 +232,7 @@ export class LeaderCall<R extends LeaderRequest> {
     for (const node of others.slice(1)) void calls.probe(node);
     const found = await toAny(calls, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
-    const leftMs = sentAt + patience * hedgeMsOf(call.env) - world.now();
+    const leftMs = sentAt + PATIENCE * hedgeMsOf(call.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);
     return found.answer.leader;
   }
@@ -257,7 +257,7 @@ export class LeaderCall<R extends LeaderRequest> {
 const whoLeads = () => ({ kind: "leader" }) as const;
 
 /** Whether a request that may have happened can be sent again. The leader refuses an empty change of the members. */
-function mayRepeat(request: LeaderRequest): boolean {
+function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
   if (request.kind === "handler" || request.kind === "idle") return true;
@@ -274,7 +274,7 @@ function needsWindow({ producer, expectedSeq, fencingToken }: AppendCommand): bo
 }
 
 /** Whether no caller relies on a refusal of the request. A renewal, for one, is only part of a read. */
-function isHarmless(request: LeaderRequest): boolean {
+function isHarmless(request: RoutedRequest): boolean {
   if (request.kind === "members") return mayRepeat(request);
   if (request.kind !== "command") return false;
   const command: Command = request.command;

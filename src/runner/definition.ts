@@ -3,7 +3,7 @@ import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
-import { HANDLER_NAME } from "../core/handlers/state.ts";
+import { handlerNamePattern } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
 
 /** Which records a handler gets, and what happens if it fails. */
@@ -107,7 +107,7 @@ export function define(
     check(isInRange, `${option} must be a whole number from ${min} to ${max}`);
     return value;
   };
-  check(HANDLER_NAME.test(name), "a name has up to 64 letters, digits and ._-");
+  check(handlerNamePattern.test(name), "a name has up to 64 letters, digits and ._-");
   const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
   check(isPattern, "logs must be a log's name, in which whole parts between slashes may be * or **");
   check(schema === (options.schema ?? schema), "its logs have a schema already, so leave out schema");

@@ -10,7 +10,7 @@ export class NonRetryableError extends Error {
   override readonly name = "NonRetryableError";
 }
 
-const delayMsMax = 86_400_000;
+const DELAY_MS_MAX = 86_400_000;
 
 /**
  * Throw it in a handler to choose the delay before the next attempt, as after a 429 (RFC 6585 §4). It counts
@@ -26,7 +26,7 @@ export class RetryAfterError extends Error {
   constructor(message: string, delay: Duration, options?: ErrorOptions) {
     super(message, options);
     const ms = toMs(delay);
-    this.delayMs = Number.isNaN(ms) ? null : Math.ceil(Math.min(Math.max(0, ms), delayMsMax));
+    this.delayMs = Number.isNaN(ms) ? null : Math.ceil(Math.min(Math.max(0, ms), DELAY_MS_MAX));
   }
 }
 
@@ -34,20 +34,20 @@ export class RetryAfterError extends Error {
 export function failureOf(thrown: unknown): RecordFailure {
   const isPermanent = thrown instanceof Error && thrown.name === "NonRetryableError";
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
-  return { error: describe(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
+  return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
 }
 
-const summaryLengthMax = 1_000;
-const stackLengthMax = 600;
-const causesMax = 4;
+const SUMMARY_LENGTH_MAX = 1_000;
+const STACK_LENGTH_MAX = 600;
+const CAUSES_MAX = 4;
 
 /** A text for whatever was thrown. The first line has the message and its causes. The stack follows. */
-export function describe(thrown: unknown): string {
+export function describeThrown(thrown: unknown): string {
   try {
     const lines = thrown instanceof Error ? (thrown.stack ?? "").split("\n") : [];
     const frames = lines.filter((line) => /^\s+at /.test(line));
-    const stack = frames.slice(0, 5).join("\n").slice(0, stackLengthMax);
-    const summary = summaryOf(thrown, causesMax).slice(0, summaryLengthMax).replace(/\s+/g, " ");
+    const stack = frames.slice(0, 5).join("\n").slice(0, STACK_LENGTH_MAX);
+    const summary = summaryOf(thrown, CAUSES_MAX).slice(0, SUMMARY_LENGTH_MAX).replace(/\s+/g, " ");
     const text = `${summary || "The handler threw an empty string."}\n${stack}`.trimEnd();
     // A message may quote any client's record, and ends up in an operator's terminal.
     return text.replace(/[^\P{Cc}\n]/gu, "\uFFFD").toWellFormed();

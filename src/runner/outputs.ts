@@ -4,8 +4,8 @@ import { jsonTextOf } from "../client/json-text.ts";
 import type { LogDefinition } from "../client/log-definition.ts";
 import type { Output } from "../core/handlers/state.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../core/log/limits.ts";
-import { encodeRecords, type LogRecord, recordBytes } from "../core/log/records.ts";
-import { blanksEnd, isHeaders, JSON_DEPTH_MAX, none, valueEnd } from "../protocol/http/json-scanner.ts";
+import { encodeRecords, type RawRecord, recordBytes } from "../core/log/records.ts";
+import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../protocol/http/json-scanner.ts";
 import { isLogName } from "../protocol/http/log-name.ts";
 import { NonRetryableError } from "./errors.ts";
 import { describeIssues } from "./records.ts";
@@ -14,14 +14,14 @@ import { describeIssues } from "./records.ts";
 export const EMIT_LOGS_MAX = 100;
 
 /** An invocation ends once its outputs take this many bytes. With one more call's, they fit into an entry. */
-const enoughBytes = 262_144;
+const ENOUGH_BYTES = 262_144;
 
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder();
 
 /** Emitted records, by their logs. */
 export class Outputs {
-  readonly #records = new Map<string, LogRecord[]>();
+  readonly #records = new Map<string, RawRecord[]>();
   #count = 0;
   #bytes = 0;
   /** At least the bytes that the records take beside their values when they are stored. */
@@ -44,7 +44,7 @@ export class Outputs {
     for (const [log, records] of other.#records) for (const record of records) this.#push(log, record);
   }
 
-  #push(log: string, record: LogRecord): void {
+  #push(log: string, record: RawRecord): void {
     const records = this.#records.get(log) ?? [];
     records.push(record);
     this.#records.set(log, records);
@@ -54,7 +54,7 @@ export class Outputs {
   }
 
   get isEnough(): boolean {
-    return this.#bytes + this.#framingBytes >= enoughBytes || this.#records.size >= EMIT_LOGS_MAX;
+    return this.#bytes + this.#framingBytes >= ENOUGH_BYTES || this.#records.size >= EMIT_LOGS_MAX;
   }
 
   /** The records as few batches, each within the limits of an append. */
@@ -78,7 +78,7 @@ export function targetOf(log: string | LogDefinition): LogDefinition {
 }
 
 /** Checks the value as its readers will get it: a `Date`, for example, has become a string. */
-function assertFits({ format, value }: LogRecord, schema: StandardSchemaV1, log: string): void {
+function assertFits({ format, value }: RawRecord, schema: StandardSchemaV1, log: string): void {
   if (format !== "json") throw invalid(`${log} has a schema, and takes only json`);
   const result = schema["~standard"].validate(JSON.parse(decoder.decode(value)));
   if (result instanceof Promise) {
@@ -89,8 +89,8 @@ function assertFits({ format, value }: LogRecord, schema: StandardSchemaV1, log:
     throw invalid(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
 }
 
-function* batchesOf(records: readonly LogRecord[]): Iterable<LogRecord[]> {
-  let batch: LogRecord[] = [];
+function* batchesOf(records: readonly RawRecord[]): Iterable<RawRecord[]> {
+  let batch: RawRecord[] = [];
   let bytes = 0;
   for (const record of records) {
     const size = recordBytes(record);
@@ -106,7 +106,7 @@ function* batchesOf(records: readonly LogRecord[]): Iterable<LogRecord[]> {
 }
 
 /** Takes what an append over HTTP takes. Readers get the text of a JSON value unchecked. */
-function toRecord(input: Partial<ClientRecord>): LogRecord {
+function toRecord(input: Partial<ClientRecord>): RawRecord {
   const { data, bytes, headers: named = {} } = input;
   const json = jsonOf(input);
   if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
@@ -121,7 +121,7 @@ function toRecord(input: Partial<ClientRecord>): LogRecord {
   if (json === undefined) return { format: "text", headers, value };
   const start = blanksEnd(value, 0);
   const end = valueEnd(value, start, JSON_DEPTH_MAX);
-  if (end === none || blanksEnd(value, end) < value.length)
+  if (end === NONE || blanksEnd(value, end) < value.length)
     throw invalid(`json must be well-formed, and at most ${JSON_DEPTH_MAX} levels deep`);
   return { format: "json", headers, value: value.subarray(start, end) };
 }

@@ -12,7 +12,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /** The records of an invocation, each decoded when it is asked for. */
-export function* recordsOf({ batches, log, secret }: Invocation): Generator<HandlerRecord> {
+export function* invocationRecords({ batches, log, secret }: Invocation): Generator<HandlerRecord> {
   for (const { start, timestamp, records } of batches)
     for (const [at, { format, headers, value }] of decodeRecords(records).entries()) {
       const seq = start + at;

@@ -23,7 +23,8 @@ interface Registration {
 
 const registrations = new Map<string, Registration>();
 
-export const definitionOf = (name: string): Definition | undefined => registrations.get(name)?.definition;
+export const registeredHandler = (name: string): Definition | undefined =>
+  registrations.get(name)?.definition;
 
 /** Adds a handler, or replaces the one from before a reload. Throws a `TypeError` for a duplicate name. */
 export function register(definition: Definition): void {

@@ -14,7 +14,7 @@ import type { After } from "../protocol/transport/time.ts";
 import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
 import { failureOf } from "./errors.ts";
 import { invalid, Outputs, targetOf } from "./outputs.ts";
-import { recordsOf, validate } from "./records.ts";
+import { invocationRecords, validate } from "./records.ts";
 
 /** What a runner needs from the world. A Durable Object provides it, and so does the simulator. */
 export interface RunnerHost {
@@ -30,10 +30,10 @@ export interface RunnerHost {
 }
 
 /** A function that is not done after this many microtasks is taken to wait for I/O. */
-const microtasksMax = 64;
+const MICROTASKS_MAX = 64;
 
 /** How many connections an object may have open. */
-const connectionsMax = 6;
+const CONNECTIONS_MAX = 6;
 
 /** An invocation in progress. */
 interface Run {
@@ -69,7 +69,7 @@ export class Runner {
    * not for ever: if many logs fail, their retries overlap, and each one hangs for lack of a connection.
    */
   get needsReset(): boolean {
-    return this.#abandoned >= (this.#running === 0 ? 1 : connectionsMax);
+    return this.#abandoned >= (this.#running === 0 ? 1 : CONNECTIONS_MAX);
   }
 
   async run(handler: Definition, invocation: Invocation): Promise<Handled> {
@@ -104,7 +104,7 @@ export class Runner {
   async #oneByOne(run: Run): Promise<RecordFailure | null> {
     const { schema } = run.handler;
     const endsAt = this.#host.now() + TIME_SLICE_MS;
-    for (const record of recordsOf(run.invocation)) {
+    for (const record of invocationRecords(run.invocation)) {
       const thrown = await this.#call(run, async (context) => {
         if (schema !== undefined) await validate(record, schema);
         await run.handler.run(record, context);
@@ -125,7 +125,7 @@ export class Runner {
     const { schema } = run.handler;
     const endsAt = this.#host.now() + TIME_SLICE_MS;
     const batch: HandlerRecord[] = [];
-    for (const record of recordsOf(run.invocation)) {
+    for (const record of invocationRecords(run.invocation)) {
       const thrown = schema === undefined ? null : await this.#call(run, () => validate(record, schema));
       if (thrown === null) batch.push(record);
       else if (batch.length > 0) break;
@@ -192,7 +192,7 @@ export class Runner {
       state = "settled";
     };
     call.then(settle, settle);
-    for (let turns = 0; turns < microtasksMax && state === "running"; turns += 1) await null;
+    for (let turns = 0; turns < MICROTASKS_MAX && state === "running"; turns += 1) await null;
     if (state !== "running") return call;
     this.#waits += 1;
     const late = Promise.withResolvers<never>();

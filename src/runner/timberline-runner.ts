@@ -4,9 +4,9 @@ import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
-import { classUrl, runnerClass } from "../protocol/transport/classes.ts";
+import { CLASS_URL, RUNNER_CLASS } from "../protocol/transport/classes.ts";
 import { byTimer } from "../protocol/transport/time.ts";
-import { definitionOf } from "./registry.ts";
+import { registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
 /**
@@ -29,7 +29,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
    * and the leader can tell a crash from a call that never arrived.
    */
   override async fetch(request: Request): Promise<Response> {
-    if (request.url === classUrl) return new Response(runnerClass);
+    if (request.url === CLASS_URL) return new Response(RUNNER_CLASS);
     if (this.#runner.needsReset)
       this.ctx.abort("a handler has ignored its signal, so its runner starts anew");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));
@@ -45,7 +45,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
   }
 
   async #run(invocation: Invocation): Promise<InvocationResult> {
-    const handler = definitionOf(invocation.handler);
+    const handler = registeredHandler(invocation.handler);
     if (handler !== undefined) return this.#runner.run(handler, invocation);
     return {
       kind: "unavailable",

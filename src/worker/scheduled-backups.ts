@@ -1,7 +1,7 @@
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
-import { frame, Pieces } from "../core/backup/frames.ts";
-import { Position } from "../core/backup/sections.ts";
+import { ByteQueue, frame } from "../core/backup/frames.ts";
+import { BackupPosition } from "../core/backup/sections.ts";
 import { clusterNameFrom } from "../protocol/http/cluster-name.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { backupsKept } from "../protocol/platform/variables.ts";
@@ -27,22 +27,22 @@ export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
 }
 
 /** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
-const pieceBytes = 8_388_608;
+const PIECE_BYTES = 8_388_608;
 
 /** Writes a backup to a bucket. It appears there only once it is complete. */
 async function backUp(connection: Connection, cluster: string, bucket: R2Bucket, at: number): Promise<void> {
   const upload = await bucket.createMultipartUpload(keyOf(cluster, at));
-  const waiting = new Pieces();
+  const waiting = new ByteQueue();
   const uploaded: R2UploadedPart[] = [];
   const send = async (size: number): Promise<void> => {
     const piece = waiting.take(size);
     if (piece !== null && size > 0) uploaded.push(await upload.uploadPart(uploaded.length + 1, piece));
   };
   const destination = {
-    position: new Position(),
+    position: new BackupPosition(),
     async append(payload: Uint8Array): Promise<void> {
       waiting.push(frame(payload));
-      while (waiting.length >= pieceBytes) await send(pieceBytes);
+      while (waiting.length >= PIECE_BYTES) await send(PIECE_BYTES);
     },
   };
   try {

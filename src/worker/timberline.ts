@@ -23,7 +23,7 @@ export function createWholeApp(api: Api): LazyApp {
 }
 
 /** Options in code. Each option overrides its variable. */
-export interface TimberlineOptions<Bindings extends object = Cloudflare.Env> {
+export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
   /**
    * The path of the API, such as `/api/log`, if you call `fetch` yourself. Other paths get 404. Leave it out
    * with Hono's `app.route`, which has the path already.
@@ -58,18 +58,18 @@ export const wholeApp = createWholeApp(api);
 export function timberline<Bindings extends object = Cloudflare.Env>({
   regions,
   ...options
-}: TimberlineOptions<Bindings> = {}): Hono<{ Bindings: Bindings }> {
+}: ServerOptions<Bindings> = {}): Hono<{ Bindings: Bindings }> {
   if (regions !== undefined) setOwnRegions(regions);
   return mounted(wholeApp, options);
 }
 
 /** The longest path that leads to the API, characters. A node stores it with each socket, where there is little room. */
-const prefixLengthMax = 1_000;
+const PREFIX_LENGTH_MAX = 1_000;
 
 /** Makes an app a part of another app, under any path. */
 export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
-  { basePath = "/", origins, authorize }: Omit<TimberlineOptions<Bindings>, "regions">,
+  { basePath = "/", origins, authorize }: Omit<ServerOptions<Bindings>, "regions">,
 ): Hono<{ Bindings: Bindings }> {
   if (!/^\/[^*?#]*$/.test(basePath))
     throw new TypeError(`basePath must be a path such as "/api/log", but is "${basePath}".`);
@@ -78,7 +78,7 @@ export function mounted<Bindings extends object>(
     const { path, raw } = c.req;
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");
-    if (prefix.length > prefixLengthMax)
+    if (prefix.length > PREFIX_LENGTH_MAX)
       return c.text("The path before that of the API is too long.", 414, { "Cache-Control": "no-store" });
     const mount = {
       prefix,

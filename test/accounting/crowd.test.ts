@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { connectInspector, type Inspector } from "../../scripts/bench/inspector.ts";
-import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 import { modulesOf, workerScript } from "../../src/tools/local/worker-script.ts";
 import { makeFullLog, type Send, tenant, vars } from "./walk.ts";
 
@@ -49,7 +49,7 @@ beforeAll(async () => {
     mainModule: "main.js",
     modules: { "main.js": esm(main), "worker.js": esm(script) },
   });
-  const runtime = { compatibilityDate, compatibilityFlags: ["enable_request_signal"] };
+  const runtime = { compatibilityDate: COMPATIBILITY_DATE, compatibilityFlags: ["enable_request_signal"] };
   const env = {
     ...Object.fromEntries(
       Object.entries({ ...vars, TIMBERLINE_REGIONS: "weur" }).map(([name, value]) => [

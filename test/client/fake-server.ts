@@ -1,7 +1,7 @@
 import { vi } from "vitest";
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { pause } from "../../src/client/pause.ts";
-import { ping } from "../../src/client/socket.ts";
+import { PING } from "../../src/client/socket.ts";
 
 const recordsOf = (from: number, next: number) =>
   Array.from({ length: Math.max(0, next - from) }, (_, i) => {
@@ -33,7 +33,7 @@ export class FakeSocket extends EventTarget {
   }
 
   send(text: string): void {
-    if (text !== ping) this.sent.push(JSON.parse(text));
+    if (text !== PING) this.sent.push(JSON.parse(text));
     else if (this.pongMs !== null) setTimeout(() => this.say({ kind: "pong" }), this.pongMs);
   }
 

@@ -1,6 +1,6 @@
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { Problem, problemBody, problemResponse } from "../../src/protocol/http/problem.ts";
+import { ProblemError, problemBody, problemResponse } from "../../src/protocol/http/problem.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Append, FakeLog } from "./fake-log.ts";
 
@@ -57,7 +57,8 @@ export class UnluckyServer {
       const luck = this.luck.shift() ?? "fine";
       if (luck === "fine") return this.log.append(append);
       if (luck === "unanswered") this.#carryOut(append);
-      else if (luck !== "lost" && luck !== "late" && luck !== "silent") throw new Problem(luck, "as planned");
+      else if (luck !== "lost" && luck !== "late" && luck !== "silent")
+        throw new ProblemError(luck, "as planned");
       line.end = luck === "unanswered" ? "lost" : luck;
     }
     if (line.end === "late") this.#late.push({ append, at: this.arrived.length + delay });
@@ -80,7 +81,7 @@ export class UnluckyServer {
     try {
       this.log.append(append);
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof ProblemError)) throw error;
     }
   }
 
@@ -102,7 +103,7 @@ export class UnluckyServer {
       if (answer === null) throw new TypeError("the connection is lost");
       return Response.json(answer);
     } catch (error) {
-      if (error instanceof Problem) return problemResponse(error);
+      if (error instanceof ProblemError) return problemResponse(error);
       throw error;
     }
   }
@@ -152,7 +153,7 @@ class FakeSocket extends EventTarget {
       if (answer === null && this.#line.end !== "silent") this.close();
       if (answer !== null) this.#say({ kind: "appended", id, ...answer });
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof ProblemError)) throw error;
       this.#say({ kind: "error", id, problem: problemBody(error) });
     }
   }

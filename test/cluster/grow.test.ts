@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
-import { isolateHeader, regionHeader } from "../../src/tools/distance/protocol.ts";
+import { ISOLATE_HEADER, REGION_HEADER } from "../../src/tools/distance/protocol.ts";
 import { untilServed } from "../../src/tools/local/requests.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
@@ -20,7 +20,7 @@ const names = ["north", "south", "east"];
 const grow = ["members", "set", "wnam,enam,weur"];
 const patiently = { timeout: 60_000, interval: 200 };
 
-const newIsolate = () => ({ headers: { [regionHeader]: "enam", [isolateHeader]: crypto.randomUUID() } });
+const newIsolate = () => ({ headers: { [REGION_HEADER]: "enam", [ISOLATE_HEADER]: crypto.randomUUID() } });
 
 async function dataOf(log: string): Promise<readonly string[]> {
   const data: string[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/timberline.ts";
 import { shardsIn } from "../../src/client/wording/health.ts";
-import { regionHeader } from "../../src/tools/distance/protocol.ts";
+import { REGION_HEADER } from "../../src/tools/distance/protocol.ts";
 import { useCluster } from "./local-cluster.ts";
 
 const cluster = useCluster({
@@ -9,7 +9,7 @@ const cluster = useCluster({
 });
 
 const clientIn = (region: string) =>
-  new Timberline({ url: cluster.url, headers: () => ({ [regionHeader]: region }) });
+  new Timberline({ url: cluster.url, headers: () => ({ [REGION_HEADER]: region }) });
 
 test("a refused append stays refused when its first copy arrives late, and the next one is stored", async () => {
   const { distance } = cluster;

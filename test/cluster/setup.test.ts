@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 import { workerScript } from "../../src/tools/local/worker-script.ts";
 
 const of = (className: string, useSQLite = true) => ({ className, useSQLite });
@@ -36,7 +36,7 @@ beforeAll(async () => {
     name,
     script,
     modules: true,
-    compatibilityDate,
+    compatibilityDate: COMPATIBILITY_DATE,
     durableObjects,
     routes: [`${name}/*`],
     bindings: {

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
-import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 
 const nodes = { type: "durable-object", worker: "timberline", exportName: "TimberlineNode" } as const;
 const runners = { ...nodes, exportName: "TimberlineRunner" } as const;
@@ -13,7 +13,7 @@ const sqlite = { type: "durable-object", storage: "sqlite" } as const;
 async function worker(name: string, entryPoint: string) {
   const contents = await bundleWorker(fileURLToPath(new URL(entryPoint, import.meta.url)));
   const manifest = { mainModule: "worker.js", modules: { "worker.js": { type: "esm", contents } } } as const;
-  return { name, compatibilityDate, manifest };
+  return { name, compatibilityDate: COMPATIBILITY_DATE, manifest };
 }
 
 /** The deployed Worker without any variable or secret, and another one with a binding to it. */

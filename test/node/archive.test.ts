@@ -7,7 +7,7 @@ import type { LogView } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
-import type { Answer, Page, PageQuery, PageStart } from "../../src/protocol/transport/requests.ts";
+import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
@@ -70,7 +70,7 @@ class Archived {
     return answers[0];
   }
 
-  page(...asked: Parameters<Archived["ask"]>): Page {
+  page(...asked: Parameters<Archived["ask"]>): PageResult {
     const answer = this.ask(...asked);
     if (answer?.kind !== "result" || answer.result.kind !== "page")
       throw new Error(`no page: ${JSON.stringify(answer)}`);

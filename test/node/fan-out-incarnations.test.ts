@@ -4,7 +4,7 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import type { Page } from "../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
@@ -124,7 +124,7 @@ class Scene {
   }
 
   /** What is committed of an incarnation that goes on; null for one that is over. */
-  present({ position: { name, log } }: Reader): Page | null {
+  present({ position: { name, log } }: Reader): PageResult | null {
     const page = this.#page(here, name);
     return page?.log === log ? page : null;
   }
@@ -153,7 +153,7 @@ class Scene {
     return true;
   }
 
-  #page(node: NodeId, log: string): Page | null {
+  #page(node: NodeId, log: string): PageResult | null {
     const { replica } = this.#trio.node(node);
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return null;
@@ -214,7 +214,7 @@ class Scene {
 }
 
 /** A live reader that is still there has all of an incarnation that goes on, and an end is told if there is one. */
-function expectRightEnd(reader: Reader, incarnation: Page | null): void {
+function expectRightEnd(reader: Reader, incarnation: PageResult | null): void {
   const { position, ended } = reader;
   switch (ended?.kind) {
     case undefined:

@@ -1,9 +1,9 @@
 import { decodeRecords } from "../../src/core/log/records.ts";
 import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import type { LiveReader } from "../../src/node/reading/replica.ts";
+import type { LogSubscriber } from "../../src/node/reading/replica.ts";
 import type { ReaderEnd, ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
-import type { Page } from "../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../src/protocol/transport/requests.ts";
 
 interface Got {
   readonly seq: number;
@@ -12,7 +12,7 @@ interface Got {
 }
 
 /** A live reader of a log in a test, which keeps what it got. */
-export class Listener implements LiveReader {
+export class Listener implements LogSubscriber {
   tenant = "";
   position: ReaderPosition;
   readonly got: Got[][] = [];
@@ -44,7 +44,7 @@ export class Listener implements LiveReader {
     this.position = position;
   }
 
-  send(page: Page): number {
+  send(page: PageResult): number {
     this.got.push(recordsIn(page));
     return page.batches.reduce((sum, { records }) => sum + records.length, 0);
   }
@@ -55,7 +55,7 @@ export class Listener implements LiveReader {
 }
 
 /** The records of a page; a fork has only the beginning of some batches. */
-export function recordsIn({ batches, from, next }: Page): Got[] {
+export function recordsIn({ batches, from, next }: PageResult): Got[] {
   const all = batches.flatMap(({ start, count, records }) =>
     decodeRecords(records)
       .slice(0, count)

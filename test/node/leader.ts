@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
-import { newestFormat } from "../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../src/core/raft/format.ts";
 import type { Message } from "../../src/core/raft/messages.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { ObjectStore } from "../../src/node/host.ts";
@@ -87,7 +87,7 @@ export class Leader {
   acknowledge(round = 0, hasReaders = false, storageBytes = 0): void {
     const { lastIndex = 0, currentTerm: term = 0 } = this.node.status() ?? {};
     const matchIndex = toIndex(lastIndex);
-    const said = { round, matchIndex, asleep: false, hasReaders, storageBytes, format: newestFormat };
+    const said = { round, matchIndex, asleep: false, hasReaders, storageBytes, format: NEWEST_FORMAT };
     const nothing = { ...said, matchIndex: toIndex(0), hasReaders: false };
     if (round > 0) this.hear({ type: "AppendEntriesAccepted", from: 3, to: 1, term, ...nothing });
     this.hear({ type: "AppendEntriesAccepted", from: 2, to: 1, term, ...said });

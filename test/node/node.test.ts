@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { newestFormat } from "../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../src/core/raft/format.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
@@ -99,7 +99,7 @@ describe("a request that is answered already", () => {
       asleep: false,
       hasReaders: false,
       storageBytes: 0,
-      format: newestFormat,
+      format: NEWEST_FORMAT,
     });
     expect(answers).toHaveLength(1);
   });

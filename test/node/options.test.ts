@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { rankIn } from "../../src/node/tasks/placement.ts";
-import { Problem } from "../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../src/protocol/http/problem.ts";
 import { optionsFrom, testKnobs } from "../../src/protocol/platform/node-options.ts";
 
 const vars = {
@@ -40,13 +40,13 @@ describe("the timing of a node", () => {
     (value) => {
       expect(() =>
         optionsFrom({ ...vars, TIMBERLINE_ELECTION_TIMEOUT_MS: value, TIMBERLINE_HEARTBEAT_MS: "1" }),
-      ).toThrow(Problem);
-      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(Problem);
+      ).toThrow(ProblemError);
+      expect(() => optionsFrom({ ...vars, TIMBERLINE_HEARTBEAT_MS: value })).toThrow(ProblemError);
     },
   );
 
   it.each(["", "-5", "1.5", "soon", "1e999"])("so is an idle time: %j", (value) => {
-    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(Problem);
+    expect(() => optionsFrom({ ...vars, TIMBERLINE_SLEEP_AFTER_MS: value })).toThrow(ProblemError);
   });
 
   it("is refused where a heartbeat could come too late", () => {

@@ -4,7 +4,7 @@ import { decodeRecords } from "../../src/core/log/records.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Command, CreateEntry } from "../../src/core/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
-import type { Page, PageQuery, QueryResult } from "../../src/protocol/transport/requests.ts";
+import type { PageQuery, PageResult, QueryResult } from "../../src/protocol/transport/requests.ts";
 import { appendTo, begun, command, everything, forkOf, persist, run } from "./storage/fixture.ts";
 import { memoryStorage } from "./storage/node-database.ts";
 
@@ -19,7 +19,7 @@ function asked(commands: readonly Command[], query: Parameters<typeof evaluate>[
   return evaluate(query, storage, everything);
 }
 
-function pageOf(name: string, commands: readonly Command[], parts: Partial<PageQuery> = {}): Page {
+function pageOf(name: string, commands: readonly Command[], parts: Partial<PageQuery> = {}): PageResult {
   const whole = {
     from: { at: "earliest" },
     until: null,
@@ -33,7 +33,7 @@ function pageOf(name: string, commands: readonly Command[], parts: Partial<PageQ
 }
 
 /** The first byte of each record that the page shows. */
-function records({ batches, from, next }: Page): number[] {
+function records({ batches, from, next }: PageResult): number[] {
   const all = batches.flatMap(({ start, count, records: bytes }) =>
     decodeRecords(bytes)
       .slice(0, count)

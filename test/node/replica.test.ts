@@ -5,7 +5,7 @@ import { type Entry, type Index, toIndex } from "../../src/core/raft/types.ts";
 import type { Node } from "../../src/node/node.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
-import type { Page } from "../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener } from "./follower.ts";
@@ -100,7 +100,7 @@ describe("a node shows what is committed, and all of it", () => {
     using reads = vi.spyOn(follower.host.storage, "batchEntries");
     const read = (name: string, seq: number, recordsMax: number) => {
       const query = { name, from: { at: "seq", seq }, until: null, recordsMax, bytesMax: 1_000 } as const;
-      const page = follower.node.replica?.page(query, toIndex(5)) as Page;
+      const page = follower.node.replica?.page(query, toIndex(5)) as PageResult;
       return { starts: page.batches.map(({ start }) => start), reads: reads.mock.calls.length };
     };
     expect(read("a", 0, 1)).toEqual({ starts: [0], reads: 1 });

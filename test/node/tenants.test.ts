@@ -5,8 +5,8 @@ import {
   APP_SNAPSHOT_KEY,
   encodeLimits,
   ITEM_BYTES,
-  type Limits,
   noLimits,
+  type TenantLimits,
 } from "../../src/core/log/metadata.ts";
 import { aliasCommand } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
@@ -24,14 +24,14 @@ import { Trio } from "./trio.ts";
 
 const roomy = { ...options, requestsMax: 4_096, readersMax: 2_048, uncommittedBytesMax: 16_777_216 };
 
-const command = (sent: Command, tenant = "", limits?: Partial<Limits>): Request => ({
+const command = (sent: Command, tenant = "", limits?: Partial<TenantLimits>): Request => ({
   kind: "command",
   command: sent,
   tenant,
   ...(limits && { limits: { ...noLimits, ...limits } }),
 });
 
-const limitOf = (key: string, limits: Partial<Limits>): Command => {
+const limitOf = (key: string, limits: Partial<TenantLimits>): Command => {
   const value = encodeLimits({ ...noLimits, ...limits });
   return { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null };
 };

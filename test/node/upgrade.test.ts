@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import type { LogEntry } from "../../src/core/log/types.ts";
-import { firstFormat, newestFormat } from "../../src/core/raft/format.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "../../src/core/raft/format.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader } from "./leader.ts";
@@ -25,30 +25,30 @@ describe("while a node knows only the first format,", () => {
     const leader = new Leader([1, 2, 3]);
     leader.run(create);
     leader.acknowledge();
-    hearThird(leader, firstFormat);
+    hearThird(leader, FIRST_FORMAT);
     const before = leader.node.status()?.lastIndex;
     const refused = { kind: "failure", reason: "upgrade-in-progress" };
     expect(leader.ask(deletion)).toMatchObject([refused]);
     expect(leader.node.status()?.lastIndex).toBe(before);
 
-    hearThird(leader, newestFormat);
+    hearThird(leader, NEWEST_FORMAT);
     const deleted = leader.ask(deletion);
     leader.host.flush();
     leader.acknowledge();
     expect(deleted).toMatchObject([{ kind: "outcome", outcome: { kind: "deleted" } }]);
-    expect(leader.node.status()?.configuration.format).toBe(newestFormat);
+    expect(leader.node.status()?.configuration.format).toBe(NEWEST_FORMAT);
   });
 
   it("all that it knows goes on", () => {
     const leader = new Leader([1, 2, 3]);
     leader.acknowledge();
-    hearThird(leader, firstFormat);
+    hearThird(leader, FIRST_FORMAT);
     const answers = [create, append()].map((request) => leader.ask(request));
     leader.host.flush();
     leader.acknowledge();
     leader.host.flush();
     leader.acknowledge();
     expect(answers).toMatchObject([[{ kind: "outcome" }], [{ kind: "outcome" }]]);
-    expect(leader.node.status()?.configuration.format).toBe(firstFormat);
+    expect(leader.node.status()?.configuration.format).toBe(FIRST_FORMAT);
   });
 });

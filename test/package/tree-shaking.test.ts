@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { cloudflare } from "@cloudflare/vite-plugin";
 import { createBuilder, type InlineConfig, preview } from "vite";
 import { afterAll, beforeAll, expect, inject, onTestFinished, test } from "vitest";
-import { compatibilityDate } from "../../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 import { startRuntime } from "../../src/tools/local/runtime.ts";
 import { Project } from "./project.ts";
 
@@ -38,7 +38,7 @@ function configure(main: string): void {
     name: "shop",
     main,
     send_metrics: false,
-    compatibility_date: compatibilityDate,
+    compatibility_date: COMPATIBILITY_DATE,
     compatibility_flags: ["enable_request_signal"],
     durable_objects: { bindings },
     migrations: [{ tag: "v1", new_sqlite_classes: Object.values(objects) }],

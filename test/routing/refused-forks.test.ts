@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
-import { type Limits, noLimits } from "../../src/core/log/metadata.ts";
+import { noLimits, type TenantLimits } from "../../src/core/log/metadata.ts";
 import { aliasOf } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { CreateCommand } from "../../src/core/log/types.ts";
-import { Problem } from "../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
@@ -20,7 +20,7 @@ const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffse
 const alias = () => aliasOf(name, nodes.fleet.host("main/1").storage.view(everything));
 
 /** Forks a log of another shard as a tenant, and says in one word what came of it. */
-async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {}): Promise<string> {
+async function fork(parts: Partial<CreateCommand>, limits: Partial<TenantLimits> = {}): Promise<string> {
   const { world } = nodes;
   const env = { TIMBERLINE_LOCAL: "on" } as Env;
   const header = { tenant: "log-", limits: { ...noLimits, ...limits } };
@@ -36,7 +36,7 @@ async function fork(parts: Partial<CreateCommand>, limits: Partial<Limits> = {})
     const outcome = await createApi(world).shards.command(call, firstShard(env), createCommand(name, parts));
     return outcome.kind === "refused" ? outcome.refusal.reason : outcome.kind;
   } catch (error) {
-    if (error instanceof Problem) return error.kind;
+    if (error instanceof ProblemError) return error.kind;
     throw error;
   }
 }

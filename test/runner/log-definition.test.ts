@@ -4,7 +4,7 @@ import { defineLog, Timberline } from "../../src/client/index.ts";
 import { declarations } from "../../src/protocol/handlers/declarations.ts";
 import type { Definition, HandlerContext } from "../../src/runner/definition.ts";
 import { handle, handleBatch } from "../../src/runner/handle.ts";
-import { definitionOf } from "../../src/runner/registry.ts";
+import { registeredHandler } from "../../src/runner/registry.ts";
 import { valuesIn } from "../core/handlers/records.ts";
 import { eachRecord, invocationOf, runner } from "./invoking.ts";
 
@@ -17,7 +17,7 @@ function declared(): Definition {
   onTestFinished(() => {
     declarations.length = 0;
   });
-  return definitionOf("typed") as Definition;
+  return registeredHandler("typed") as Definition;
 }
 
 it("a family gives a handler its logs, its schema and the parameters", async () => {

@@ -2,7 +2,7 @@ import { runInThisContext } from "node:vm";
 import { expect, it } from "vitest";
 import { declarations } from "../../src/protocol/handlers/declarations.ts";
 import { handle } from "../../src/runner/handle.ts";
-import { definitionOf } from "../../src/runner/registry.ts";
+import { registeredHandler } from "../../src/runner/registry.ts";
 
 const declare = (name: string, logs = "orders"): void => handle(name, { logs }, () => {});
 
@@ -22,9 +22,9 @@ it("a module can't declare a name twice, and works once it is fixed", async () =
 
 it("a module that runs again replaces its handler, whether it was edited or not", async () => {
   await load("b.ts", 'declare("b")');
-  const first = definitionOf("b");
+  const first = registeredHandler("b");
   await load("b.ts", 'declare("b")');
-  expect(definitionOf("b")).not.toBe(first);
+  expect(registeredHandler("b")).not.toBe(first);
   await load("b.ts", 'declare("b", "other")');
   expect(declared("b")).toMatchObject([{ pattern: "other" }]);
 });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { countOutage, outages } from "../../src/protocol/handlers/outages.ts";
-import { Problem, problemResponse } from "../../src/protocol/http/problem.ts";
+import { ProblemError, problemResponse } from "../../src/protocol/http/problem.ts";
 
 test.each([
   ["no-leader", 1],
   ["storage-full", 1],
   ["log-closed", 0],
 ] as const)("the problem %s counts as %i outages, which excuse a handler's call", async (kind, count) => {
-  const fetch = async () => problemResponse(new Problem(kind, "It was asked for."));
+  const fetch = async () => problemResponse(new ProblemError(kind, "It was asked for."));
   const client = new Timberline({ url: "https://timberline", fetch, retryForMs: 0, onAttempt: countOutage });
   const before = outages();
   await expect(client.log("a").append({ json: 1 })).rejects.toMatchObject({ problem: { kind } });

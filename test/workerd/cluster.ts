@@ -15,7 +15,7 @@ import {
   prepareNode,
   startNode,
 } from "../../src/protocol/transport/calls.ts";
-import type { Answer, NodeAddress, Page, Request } from "../../src/protocol/transport/requests.ts";
+import type { Answer, NodeAddress, PageResult, Request } from "../../src/protocol/transport/requests.ts";
 import type { Status } from "../../src/protocol/transport/status.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 
@@ -109,7 +109,7 @@ export class TestCluster {
   }
 
   /** A linearizable read of the whole log through one node. */
-  read(id: number, name: string): Promise<Page> {
+  read(id: number, name: string): Promise<PageResult> {
     const limits = { recordsMax: 1_000, bytesMax: 1_000_000, waitMs: 0 };
     const query = { kind: "page", name, from: { at: "earliest" }, until: null, ...limits } as const;
     const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;

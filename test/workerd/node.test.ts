@@ -3,14 +3,14 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/core/log/records.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { abortNode, prepareNode } from "../../src/protocol/transport/calls.ts";
-import type { Page } from "../../src/protocol/transport/requests.ts";
+import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts";
+import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
 
 const producer = (seq: number) => ({ id: "writer", epoch: 0, seq });
 
-function texts(page: Page): readonly string[] {
+function texts(page: PageResult): readonly string[] {
   const utf8 = new TextDecoder();
   return page.batches.flatMap(({ records }) => decodeRecords(records).map(({ value }) => utf8.decode(value)));
 }
@@ -137,7 +137,7 @@ describe("an object that dies in mid-request", () => {
     for (let seq = 0; seq < 5; seq++) {
       const leader = await cluster.leader();
       const asked = orLost(cluster.ask(leader, appendOf("a", `record ${seq}`, producer(seq))));
-      await abortNode(env.TIMBERLINE_NODES, cluster.member(leader));
+      await requestAbort(env.TIMBERLINE_NODES, cluster.member(leader));
       await asked;
       expect(await cluster.append("a", `record ${seq}`, producer(seq))).toMatchObject({
         start: seq,

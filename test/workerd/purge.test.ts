@@ -4,11 +4,11 @@ import { expect, it, vi } from "vitest";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import {
-  abortNode,
   askBootstrapRecord,
   nodeStatus,
   paths,
   prepareNode,
+  requestAbort,
 } from "../../src/protocol/transport/calls.ts";
 import worker from "../../src/worker.ts";
 import { TestCluster } from "./cluster.ts";
@@ -100,7 +100,7 @@ it("erases a node whose identity is unreadable", async () => {
   const inside = <T>(body: (sql: SqlStorage) => T) =>
     runInDurableObject(env.TIMBERLINE_NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
   await inside((sql) => void sql.exec("UPDATE node SET identity = '{'"));
-  await abortNode(env.TIMBERLINE_NODES, address("damaged", 1));
+  await requestAbort(env.TIMBERLINE_NODES, address("damaged", 1));
   expect(await purge("damaged")).toMatchObject({ shards: ["0"] });
   expect(
     await inside((sql) => sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'node'").toArray()),

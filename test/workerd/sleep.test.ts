@@ -2,7 +2,7 @@ import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { expect, it, vi } from "vitest";
 import { everything } from "../../src/protocol/auth/grant.ts";
-import { abortNode } from "../../src/protocol/transport/calls.ts";
+import { requestAbort } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
@@ -26,7 +26,7 @@ it("a sleeping cluster whose objects lost their memory goes on in its term, with
   const leader = await cluster.leader();
   const before = await untilAsleep(cluster);
   await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
-  for (const member of cluster.members) await abortNode(env.DROWSY, member);
+  for (const member of cluster.members) await requestAbort(env.DROWSY, member);
   const counters = { alarms: 0, calls: 0, rows: 0 };
   for (const [i, { id }] of cluster.members.entries()) {
     const { currentTerm, commitIndex, role } = before[i] ?? {};
@@ -55,7 +55,7 @@ it("a leader reaches followers whose objects were reset since its last message, 
   await untilAsleep(cluster);
   const lostCalls = async () => (await cluster.status(leader))?.measures?.lostCalls;
   const before = await lostCalls();
-  for (const member of cluster.members) if (member.id !== leader) await abortNode(env.DROWSY, member);
+  for (const member of cluster.members) if (member.id !== leader) await requestAbort(env.DROWSY, member);
   expect(await cluster.ask(leader, appendOf("a", "awake", producer))).toMatchObject({
     outcome: { start: 0 },
   });

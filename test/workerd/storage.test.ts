@@ -5,7 +5,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import { StorageError, type StorageFault } from "../../src/node/storage/contract.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { account } from "../../src/tools/strict/account.ts";
-import { type Access, strictStorage } from "../../src/tools/strict/storage.ts";
+import { type StorageAccess, strictStorage } from "../../src/tools/strict/storage.ts";
 import { storageContract } from "../node/storage/contract.ts";
 import { appendTo, begun, everything, noop, persist, run } from "../node/storage/fixture.ts";
 import { dump } from "../node/storage/random.ts";
@@ -47,7 +47,7 @@ function faultOf(body: () => unknown): { fault: StorageFault; index: number | nu
 describe("sqlite", () => {
   it("asks whether its object is current in a way that an old instance fails, and writes nothing for it", () =>
     inObject(({ id, storage }) => {
-      const accesses: Access[] = [];
+      const accesses: StorageAccess[] = [];
       const watched = strictStorage(storage, account.placementOf(id), (access) => accesses.push(access));
       new SqliteStorage(watched).assertCurrent();
       // The `SELECT` of an old instance succeeds.

@@ -5,11 +5,11 @@ import { encodeRecords } from "../../src/core/log/records.ts";
 import { ObjectCounters } from "../../src/node/measures.ts";
 import { type ObjectDeps, ObjectHost } from "../../src/node/object-host.ts";
 import {
-  abortNode,
   askNode,
   linkTo as linkOf,
   type NodeLink,
   nodeStatus,
+  requestAbort,
   sendMessages,
 } from "../../src/protocol/transport/calls.ts";
 import { encodeMessages } from "../../src/protocol/transport/message-codec.ts";
@@ -131,7 +131,7 @@ describe("an error of the platform", () => {
     const [before, after] = [linkOf(env.TIMBERLINE_NODES, member), linkOf(env.TIMBERLINE_NODES, member)];
     const served = { answer: { reason: "no-such-cluster" } };
     expect(await askNode(before, request, options)).toMatchObject(served);
-    await abortNode(env.TIMBERLINE_NODES, member);
+    await requestAbort(env.TIMBERLINE_NODES, member);
     await expect(askNode(before, request, options)).rejects.toMatchObject({ refusal: null, linkBroke: true });
     expect(await askNode(after, request, options)).toMatchObject(served);
   });
@@ -139,9 +139,9 @@ describe("an error of the platform", () => {
 
 it("a node that is erased in a crash has neither an identity nor an alarm", async () => {
   const member = (await new TestCluster(1).bootstrap()).member(1);
-  await abortNode(env.TIMBERLINE_NODES, member);
+  await requestAbort(env.TIMBERLINE_NODES, member);
   expect(await nodeStatus(env.TIMBERLINE_NODES, member)).not.toBeNull();
-  await abortNode(env.TIMBERLINE_NODES, member, true);
+  await requestAbort(env.TIMBERLINE_NODES, member, true);
   expect(await nodeStatus(env.TIMBERLINE_NODES, member)).toBeNull();
   const { stub } = linkOf(env.TIMBERLINE_NODES, member);
   expect(await runInDurableObject(stub, (_, { storage }) => storage.getAlarm())).toBeNull();

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { within } from "../../../src/client/pause.ts";
+import { unlessAborted } from "../../../src/client/pause.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER, type Setup, setups, withDistantCluster } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
@@ -65,7 +65,7 @@ export async function withInvoices<T>(
   };
   try {
     return await use((order) =>
-      within(within(invoiced(order), over.signal), AbortSignal.timeout(PATIENCE_MS)),
+      unlessAborted(unlessAborted(invoiced(order), over.signal), AbortSignal.timeout(PATIENCE_MS)),
     );
   } finally {
     over.abort();

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { pause } from "../../../src/client/pause.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { isolateHeader, regionHeader } from "../../../src/tools/distance/protocol.ts";
+import { ISOLATE_HEADER, REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
 import { recordsPath } from "../cluster.ts";
 import { RECORD } from "../works.ts";
 
@@ -21,7 +21,7 @@ export class Client {
   readonly #Socket: typeof WebSocket;
 
   constructor(url: string, region: string, signal = new AbortController().signal) {
-    const headers = { [regionHeader]: region, [isolateHeader]: randomUUID() };
+    const headers = { [REGION_HEADER]: region, [ISOLATE_HEADER]: randomUUID() };
     const note = (text: string) => this.#note(text);
     this.region = region;
     this.signal = signal;

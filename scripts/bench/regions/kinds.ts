@@ -1,4 +1,4 @@
-import { pause, within } from "../../../src/client/pause.ts";
+import { pause, unlessAborted } from "../../../src/client/pause.ts";
 import { recordsPath } from "../cluster.ts";
 import { RECORD } from "../works.ts";
 import { type Client, RETRY_MS } from "./client.ts";
@@ -65,7 +65,7 @@ export const newKinds: Readonly<Record<string, Kind>> = {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     socket.addEventListener("message", ({ data }) => String(data).includes(RECORD) && resolve(true));
     socket.addEventListener("close", () => resolve(false));
-    return within(promise, client.signal).finally(() => socket.close());
+    return unlessAborted(promise, client.signal).finally(() => socket.close());
   }),
   "new-session":
     ({ library, signal }, log) =>

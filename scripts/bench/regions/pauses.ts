@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { pause, within } from "../../../src/client/pause.ts";
+import { pause, unlessAborted } from "../../../src/client/pause.ts";
 import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
 import { median } from "../statistics.ts";
 import { Client } from "./client.ts";
@@ -66,7 +66,7 @@ export class Probe {
     do {
       const beganAt = performance.now();
       try {
-        await within(this.request(), signal);
+        await unlessAborted(this.request(), signal);
       } catch (error) {
         if (!signal.aborted) throw error;
         this.unansweredMs = performance.now() - beganAt;
@@ -133,7 +133,10 @@ export async function probeFault(
 ): Promise<readonly Probe[]> {
   const over = new AbortController();
   try {
-    const probes = await within(prepare(cluster, fault, options, over.signal), AbortSignal.timeout(60_000));
+    const probes = await unlessAborted(
+      prepare(cluster, fault, options, over.signal),
+      AbortSignal.timeout(60_000),
+    );
     if (fault.isAsleep)
       await until("sleep", async () => (await cluster.status()).every(({ asleep }) => asleep));
     const struck = pause(LEAD_MS).then(() => fault.strike(cluster));

@@ -4,7 +4,7 @@ import type { Log } from "../log.ts";
 import type { LogDescription } from "../log-description.ts";
 import { type Duration, toMs } from "../options.ts";
 import type { Producer } from "../producer.ts";
-import { recordsOf } from "./fragments.ts";
+import { toFragments } from "./fragments.ts";
 
 /** How answers are written and kept. Give all servers of an application the same options. */
 export interface AnswerOptions {
@@ -27,7 +27,7 @@ export const stopped = { type: "abort" };
 export const broken = { type: "error", errorText: "The answer broke off." };
 
 /** An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer back. */
-const fencingToken = "answer";
+const FENCING_TOKEN = "answer";
 
 /** Whether somebody else has ended or deleted the answer. */
 const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
@@ -36,7 +36,7 @@ const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenc
  * One answer in a log of its own. Each value is a piece, or `null`: the writer's keep-alive. The log is closed when the
  * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
  */
-export class Answer {
+export class AnswerLog {
   readonly log: Log;
   /** How long the log outlives its last use, s. */
   readonly ttlS: number;
@@ -59,16 +59,16 @@ export class Answer {
    */
   async create(ttlS: number | null = this.ttlS): Promise<number> {
     const state = await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
-    if (state.fencingToken === null && !state.closed) await this.log.fence(fencingToken);
+    if (state.fencingToken === null && !state.closed) await this.log.fence(FENCING_TOKEN);
     return state.earliest;
   }
 
   /** Stores the first pieces of a new answer, before it has a writer. Returns the number of their records. */
   async prefill(pieces: readonly unknown[]): Promise<number> {
-    const records = pieces.flatMap(recordsOf);
+    const records = pieces.flatMap(toFragments);
     // One record is not worth a producer's session.
-    if (records.length === 1) return (await this.log.append(records, { fencingToken })).end;
-    const producer = this.log.producer({ fencingToken });
+    if (records.length === 1) return (await this.log.append(records, { fencingToken: FENCING_TOKEN })).end;
+    const producer = this.log.producer({ fencingToken: FENCING_TOKEN });
     for (const record of records) void producer.append(record);
     await producer.close();
     return records.length;
@@ -88,7 +88,7 @@ export class Answer {
     const state = await this.state();
     if (state?.closed !== false) return;
     const terms = { close: true, expectedSeq, fencingToken: state.fencingToken ?? undefined };
-    await this.log.append(pieces.flatMap(recordsOf), terms).catch((error: unknown) => {
+    await this.log.append(pieces.flatMap(toFragments), terms).catch((error: unknown) => {
       if (!isOver(error)) throw error;
     });
   }
@@ -129,7 +129,7 @@ interface Timing {
 
 /** Appends the pieces of an answer in batches, and keep-alives while there are no pieces. Its methods never throw. */
 export class Writer {
-  readonly #answer: Answer;
+  readonly #answer: AnswerLog;
   readonly #lost = new AbortController();
   readonly #producer: Producer;
   readonly #beats: ReturnType<typeof setInterval>;
@@ -138,11 +138,15 @@ export class Writer {
   #ending: Promise<void> | null = null;
   #hasFailed = false;
 
-  constructor(answer: Answer, { lingerMs, silenceMs, patienceMs }: Timing) {
+  constructor(answer: AnswerLog, { lingerMs, silenceMs, patienceMs }: Timing) {
     // Every second beat without a piece writes a keep-alive. So the longest silence is two beats.
     const beatMs = silenceMs / 8;
     this.#answer = answer;
-    this.#producer = answer.log.producer({ lingerMs, fencingToken, signal: this.#lost.signal });
+    this.#producer = answer.log.producer({
+      lingerMs,
+      fencingToken: FENCING_TOKEN,
+      signal: this.#lost.signal,
+    });
     this.#beats = setInterval(() => {
       this.#idleBeats += 1;
       if (this.#idleBeats * beatMs > patienceMs)
@@ -187,7 +191,7 @@ export class Writer {
       this.fail(error);
     };
     try {
-      for (const record of recordsOf(json)) this.#producer.append(record).catch(abandon);
+      for (const record of toFragments(json)) this.#producer.append(record).catch(abandon);
     } catch (error) {
       this.fail(error);
     }

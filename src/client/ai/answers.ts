@@ -1,8 +1,8 @@
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
-import { Answer, type AnswerOptions, claim, stopped, unlessMissing, type Writer } from "./answer.ts";
-import { busy, eventStream, nothing, positionIn, refusing, resumed } from "./responses.ts";
+import { AnswerLog, type AnswerOptions, claim, stopped, unlessMissing, type Writer } from "./answer.ts";
+import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./responses.ts";
 
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
@@ -23,7 +23,7 @@ export type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
 export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
 
 /** How long pieces are still taken after a stop, ms. The AI SDK calls `onEnd` only when its stream is read to the end. */
-const drainMs = 1_000;
+const DRAIN_MS = 1_000;
 
 /**
  * The answers of chats, for a server without the AI SDK; with it, use `chatRoute`. A chat has one running answer at most, and any
@@ -63,9 +63,9 @@ export class Answers {
         await answer.log.delete().catch(() => {});
         throw busy();
       }
-      const work = write(answer.writer(), ask);
+      const work = writeAnswer(answer.writer(), ask);
       this.#options.waitUntil?.(work);
-      return eventStream(answer, 0);
+      return answerEvents(answer, 0);
     });
   }
 
@@ -87,7 +87,7 @@ export class Answers {
   stop(chat: string, request: Request): Promise<Response> {
     return refusing(async () => {
       await (await this.#named(chat, request))?.endWith([stopped]);
-      return nothing();
+      return noContent();
     });
   }
 
@@ -99,12 +99,12 @@ export class Answers {
     return refusing(async () => {
       await unlessMissing(this.#list(chat).delete());
       await deleteAnswers(this.#client, chat);
-      return nothing();
+      return noContent();
     });
   }
 
   /** The answer that a request names. Null: the chat has none. */
-  async #named(chat: string, request: Request): Promise<Answer | null> {
+  async #named(chat: string, request: Request): Promise<AnswerLog | null> {
     const id = positionIn(request).id ?? (await this.#newest(chat))?.id;
     return id === undefined ? null : this.#answer(chat, id);
   }
@@ -121,13 +121,13 @@ export class Answers {
     return this.#client.log(`${chat}/answers`);
   }
 
-  #answer(chat: string, id: string): Answer {
+  #answer(chat: string, id: string): AnswerLog {
     return answerOf(this.#client, chat, id, this.#options);
   }
 }
 
-export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): Answer {
-  return new Answer(client.log(`${chat}/answers/${id}`), options);
+export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): AnswerLog {
+  return new AnswerLog(client.log(`${chat}/answers/${id}`), options);
 }
 
 export async function deleteAnswers(client: Timberline, chat: string): Promise<void> {
@@ -138,13 +138,13 @@ export async function deleteAnswers(client: Timberline, chat: string): Promise<v
 }
 
 /** Writes a model's answer to its end. It never throws. */
-export async function write(writer: Writer, ask: AskModel): Promise<void> {
+export async function writeAnswer(writer: Writer, ask: AskModel): Promise<void> {
   let drainsUntil: number | undefined;
   try {
     for await (const piece of await ask(writer.signal)) {
       await writer.write(piece);
       if (!writer.signal.aborted) continue;
-      drainsUntil ??= performance.now() + drainMs;
+      drainsUntil ??= performance.now() + DRAIN_MS;
       if (performance.now() > drainsUntil) break;
     }
   } catch (error) {

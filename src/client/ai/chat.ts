@@ -1,13 +1,13 @@
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
-import { type Answer, stopped, unlessMissing } from "./answer.ts";
-import { type AnswersOptions, answerOf, deleteAnswers, type Pieces, write } from "./answers.ts";
-import { lastParameter, versionOf } from "./events.ts";
+import { type AnswerLog, stopped, unlessMissing } from "./answer.ts";
+import { type AnswersOptions, answerOf, deleteAnswers, type Pieces, writeAnswer } from "./answers.ts";
+import { LAST_PARAMETER, versionOf } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
-import { beginTurn, deleteHistory, type History, readHistory } from "./history.ts";
-import { type ChatMessage, chunksOf, coalesce, type Fields, withoutOpenCalls } from "./messages.ts";
-import { busy, eventStream, positionIn, resumed } from "./responses.ts";
+import { beginTurn, type ChatHistory, deleteHistory, readHistory } from "./history.ts";
+import { type ChatMessage, chunksOf, type Fields, mergeChunk, withoutOpenCalls } from "./messages.ts";
+import { answerEvents, busy, positionIn, resumed } from "./responses.ts";
 import { merged, type Submission } from "./submission.ts";
 
 /** How a chat's answers are written and read. */
@@ -69,14 +69,14 @@ export class Chat {
       await this.#discard(answer.id);
       throw busy();
     }
-    const writing = write(answer.writer(), async function* (abortSignal) {
+    const writing = writeAnswer(answer.writer(), async function* (abortSignal) {
       const messageId = message.id;
       for await (const chunk of await ask({ messages: withoutOpenCalls(prompt), messageId, abortSignal }))
         yield (chunk as Fields).type === "start" ? { ...(chunk as Fields), messageId } : chunk;
     });
     this.#options.waitUntil?.(writing);
     await this.#discard(newest?.previous);
-    return eventStream(answer, continued ? from : 0);
+    return answerEvents(answer, continued ? from : 0);
   }
 
   async resume(request: Request): Promise<Response> {
@@ -106,7 +106,7 @@ export class Chat {
   }
 
   /** The messages, with the pieces of the newest answer in the last one. */
-  async #withAnswer({ messages, turn }: History): Promise<readonly ChatMessage[]> {
+  async #withAnswer({ messages, turn }: ChatHistory): Promise<readonly ChatMessage[]> {
     let message = messages.at(-1);
     if (turn === null || message === undefined) return messages;
     const chunks = (await unlessMissing(chunksIn(this.#answer(turn.answer).log, turn.from))) ?? [];
@@ -128,16 +128,16 @@ export class Chat {
     await log?.delete().catch(() => {});
   }
 
-  #newest({ turn }: History): Answer | null {
+  #newest({ turn }: ChatHistory): AnswerLog | null {
     return turn && this.#answer(turn.answer);
   }
 
-  #answer(id: string): Answer {
+  #answer(id: string): AnswerLog {
     return answerOf(this.#client, this.#name, id, this.#options);
   }
 }
 
-const lastIn = ({ url }: Request): string | null => new URL(url).searchParams.get(lastParameter);
+const lastIn = ({ url }: Request): string | null => new URL(url).searchParams.get(LAST_PARAMETER);
 
 /** Whether the page was loaded with any version of this message as its last one. */
 function beganWith(request: Request, message: ChatMessage | undefined): boolean {
@@ -150,7 +150,7 @@ async function chunksIn(log: Log, from: number): Promise<Fields[]> {
   for await (const { json } of valuesIn(log.read({ from }))) {
     const chunk = json as Fields | null;
     if (chunk?.type === "error") break;
-    if (chunk !== null) coalesce(chunks, chunk);
+    if (chunk !== null) mergeChunk(chunks, chunk);
   }
   return chunks;
 }

@@ -5,19 +5,19 @@
 import type { ChatMessage } from "./messages.ts";
 
 /** The header of a response that has the position where its events begin. */
-export const answerHeader = "Timberline-Answer";
+export const ANSWER_HEADER = "Timberline-Answer";
 
 /** The parameter of a URL that asks for a position, or for `newest`: the chat's newest answer, even if it has ended. */
-export const positionParameter = "answer";
+export const POSITION_PARAMETER = "answer";
 
 /** The parameter of a URL that makes a request one about the chat's messages, and not about an answer. */
-export const messagesParameter = "messages";
+export const MESSAGES_PARAMETER = "messages";
 
 /** The parameter of a URL that has the version of the last message that the page was loaded with. */
-export const lastParameter = "last";
+export const LAST_PARAMETER = "last";
 
 /** The field of a posted body that has the ids of all messages of the page. */
-export const shownIdsField = "timberlineShownIds";
+export const SHOWN_IDS_FIELD = "timberlineShownIds";
 
 /** `ID:HASH`, with the 32-bit FNV-1a of the message's parts and metadata. Empty: there is no message. */
 export function versionOf(message: ChatMessage | undefined): string {
@@ -29,7 +29,7 @@ export function versionOf(message: ChatMessage | undefined): string {
 }
 
 /** The line that follows an answer's last piece. A stream that ends without it was cut off. */
-export const lastLine = "data: [DONE]";
+export const LAST_LINE = "data: [DONE]";
 
 /** The bytes of a generator's texts. It starts only when somebody reads, and gets a signal that is aborted when the reader leaves. */
 export function bodyOf(

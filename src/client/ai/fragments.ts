@@ -5,21 +5,21 @@
 import type { LogRecord, RecordInput } from "../codec.ts";
 
 /** UTF-16 code units. Each takes at most three bytes in a record. */
-const fragmentLength = 300_000;
+const FRAGMENT_LENGTH = 300_000;
 /** A value has no more levels than opening brackets. */
-const bracketsMax = 100;
+const BRACKETS_MAX = 100;
 
 /** The records for one value. Append them with nothing between them. Throws a `TypeError` if the value is not JSON. */
-export function recordsOf(value: unknown): RecordInput[] {
+export function toFragments(value: unknown): RecordInput[] {
   const text = JSON.stringify(value);
   // `JSON.stringify` escapes a surrogate only if it is alone.
-  if (text.length <= fragmentLength && !text.includes("\\ud") && text.split(/[[{]/).length <= bracketsMax)
+  if (text.length <= FRAGMENT_LENGTH && !text.includes("\\ud") && text.split(/[[{]/).length <= BRACKETS_MAX)
     return [{ json: value }];
   // With all surrogates escaped, no cut can divide a pair.
   const escaped = text.replace(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16)}`);
-  const length = Math.ceil(escaped.length / fragmentLength);
+  const length = Math.ceil(escaped.length / FRAGMENT_LENGTH);
   return Array.from({ length }, (_, i) => ({
-    json: escaped.slice(i * fragmentLength, (i + 1) * fragmentLength),
+    json: escaped.slice(i * FRAGMENT_LENGTH, (i + 1) * FRAGMENT_LENGTH),
     headers: { fragment: `${i + 1}/${length}` },
   }));
 }

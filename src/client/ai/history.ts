@@ -1,7 +1,7 @@
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
 import { claim } from "./answer.ts";
-import { recordsOf, valuesIn } from "./fragments.ts";
+import { toFragments, valuesIn } from "./fragments.ts";
 import type { ChatMessage } from "./messages.ts";
 
 /** One call of the model. */
@@ -24,7 +24,7 @@ interface Entry {
 }
 
 /** A chat at the start of its newest turn. The last message is the one that this turn writes. */
-export interface History {
+export interface ChatHistory {
   readonly messages: readonly ChatMessage[];
   /** Null: the chat is empty. */
   readonly turn: Turn | null;
@@ -34,13 +34,13 @@ export interface History {
   readonly length: number;
 }
 
-const empty: History = { messages: [], turn: null, next: null, length: 0 };
+const empty: ChatHistory = { messages: [], turn: null, next: null, length: 0 };
 
 /** Replaced messages are trimmed when they are longer than the current ones by this much, characters. */
-const garbageLength = 65_536;
+const GARBAGE_LENGTH = 65_536;
 
 /** Reads a chat's history. A missing log is an empty chat. */
-export async function readHistory(log: Log): Promise<History> {
+export async function readHistory(log: Log): Promise<ChatHistory> {
   let history = empty;
   try {
     for await (const { seq, json } of valuesIn(log.read({ from: "earliest" }))) {
@@ -59,16 +59,16 @@ export async function readHistory(log: Log): Promise<History> {
 /** Stores the messages and begins a turn, both or neither. False: the history is not `before` any more. */
 export async function beginTurn(
   log: Log,
-  before: History,
+  before: ChatHistory,
   messages: readonly ChatMessage[],
   turn: Turn,
 ): Promise<boolean> {
-  const compacts = before.length > 2 * JSON.stringify(messages).length + garbageLength;
+  const compacts = before.length > 2 * JSON.stringify(messages).length + GARBAGE_LENGTH;
   const changed = messages.findIndex((message, i) => message !== before.messages[i]);
   const keep = compacts ? 0 : changed === -1 ? messages.length : changed;
   const start = await tailAfter(log, before);
   if (start === null) return false;
-  const records = recordsOf({ keep, add: messages.slice(keep), turn } satisfies Entry);
+  const records = toFragments({ keep, add: messages.slice(keep), turn } satisfies Entry);
   for (const [i, record] of records.entries()) if (!(await claim(log, start + i, record))) return false;
   // If this fails, the next turn compacts again.
   if (compacts) await log.trim(start).catch(() => {});
@@ -76,7 +76,7 @@ export async function beginTurn(
 }
 
 /** The log's tail, if only fragments of interrupted entries follow `history`. */
-async function tailAfter(log: Log, history: History): Promise<number | null> {
+async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
   if (from < earliest || (history.turn !== null && earliest === tail)) return null;

@@ -129,7 +129,7 @@ function chunksOfApproval({ toolCallId, approval }: ToolPart): Fields[] {
 }
 
 /** Adds a chunk to a list, and joins the deltas of one part. The SDK copies the whole message for each chunk that it reads. */
-export function coalesce(chunks: Fields[], chunk: Fields): void {
+export function mergeChunk(chunks: Fields[], chunk: Fields): void {
   const last = chunks.at(-1);
   const [key, field] = chunk.type === "tool-input-delta" ? ["toolCallId", "inputTextDelta"] : ["id", "delta"];
   if (last?.type === chunk.type && last[key] === chunk[key] && field in chunk)

@@ -1,11 +1,11 @@
 /** The requests and responses that `Answers` and `chatRoute` have in common. */
 import { isProblem } from "../errors.ts";
-import type { Answer } from "./answer.ts";
-import { answerHeader, bodyOf, lastLine, positionParameter } from "./events.ts";
+import type { AnswerLog } from "./answer.ts";
+import { ANSWER_HEADER, bodyOf, LAST_LINE, POSITION_PARAMETER } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
 
 /** A request that gets a 4xx. The page shows the message. */
-export class Refusal extends Error {
+export class BadRequestError extends Error {
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -14,46 +14,50 @@ export class Refusal extends Error {
   }
 }
 
-export const busy = (): Refusal => new Refusal(409, "Another answer in this chat is still running.");
-const noSuchEvent = (): Refusal => new Refusal(400, "This is not the id of an event.");
+export const busy = (): BadRequestError =>
+  new BadRequestError(409, "Another answer in this chat is still running.");
+const noSuchEvent = (): BadRequestError => new BadRequestError(400, "This is not the id of an event.");
 
 export const uncached = { "Cache-Control": "no-store" };
-export const nothing = (): Response => new Response(null, { status: 204, headers: uncached });
+export const noContent = (): Response => new Response(null, { status: 204, headers: uncached });
 
 /** Turns refusals into responses. A chat's name often comes from a browser, so a name that is not valid is the request's fault. */
 export function refusing(respond: () => Promise<Response>): Promise<Response> {
   return respond().catch((error: unknown) => {
-    if (error instanceof Refusal) return new Response(error.message, { status: error.status });
+    if (error instanceof BadRequestError) return new Response(error.message, { status: error.status });
     if (isProblem(error, "invalid-request")) return new Response(error.problem.detail, { status: 400 });
     throw error;
   });
 }
 
 /** A position in an answer, as a request names it. */
-export interface Position {
+export interface AnswerPosition {
   /** Undefined: the chat's newest answer. */
   readonly id: string | undefined;
   readonly from: number;
   readonly evenIfEnded: boolean;
 }
 
-export function positionIn(request: Request): Position {
+export function positionIn(request: Request): AnswerPosition {
   const named =
-    request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(positionParameter);
+    request.headers.get("Last-Event-ID") ?? new URL(request.url).searchParams.get(POSITION_PARAMETER);
   const found = /^(?:newest|([0-9a-f]{24}):(\d{1,15}))$/.exec(named ?? "newest");
   if (found === null) throw noSuchEvent();
   return { id: found[1], from: Number(found[2] ?? 0), evenIfEnded: named !== null };
 }
 
 /** The events of an answer that may be missing, or may have ended. */
-export async function resumed(answer: Answer | null, { from, evenIfEnded }: Position): Promise<Response> {
+export async function resumed(
+  answer: AnswerLog | null,
+  { from, evenIfEnded }: AnswerPosition,
+): Promise<Response> {
   const state = await answer?.state();
-  if (!answer || !state || (state.closed && !evenIfEnded)) return nothing();
+  if (!answer || !state || (state.closed && !evenIfEnded)) return noContent();
   if (from > state.tail) throw noSuchEvent();
-  return eventStream(answer, from);
+  return answerEvents(answer, from);
 }
 
-export function eventStream(answer: Answer, from: number): Response {
+export function answerEvents(answer: AnswerLog, from: number): Response {
   const { id } = answer;
   async function* events(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
     // Some servers send the headers only with the first bytes.
@@ -61,7 +65,7 @@ export function eventStream(answer: Answer, from: number): Response {
     try {
       for await (const { seq, json } of valuesIn(answer.follow(from, signal)))
         yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${JSON.stringify(json)}\n`}\n`;
-      yield `${lastLine}\n\n`;
+      yield `${LAST_LINE}\n\n`;
     } catch (error) {
       // The chat was cleared. The viewer learns that when it connects again.
       if (!isProblem(error, "log-not-found")) throw error;
@@ -73,8 +77,8 @@ export function eventStream(answer: Answer, from: number): Response {
       // These two keep proxies from holding events back.
       "Cache-Control": "no-store, no-transform",
       "X-Accel-Buffering": "no",
-      [answerHeader]: `${id}:${from}`,
-      "Access-Control-Expose-Headers": answerHeader,
+      [ANSWER_HEADER]: `${id}:${from}`,
+      "Access-Control-Expose-Headers": ANSWER_HEADER,
     },
   });
 }

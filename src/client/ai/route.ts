@@ -2,9 +2,9 @@ import { toBase64Url } from "../codec.ts";
 import type { Timberline } from "../timberline.ts";
 import type { Pieces } from "./answers.ts";
 import { Chat, type ChatOptions } from "./chat.ts";
-import { messagesParameter } from "./events.ts";
+import { MESSAGES_PARAMETER } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
-import { nothing, Refusal, refusing, uncached } from "./responses.ts";
+import { BadRequestError, noContent, refusing, uncached } from "./responses.ts";
 import { submissionIn } from "./submission.ts";
 
 /** What the route knows when it asks the model. */
@@ -73,9 +73,10 @@ export function chatRoute<Message extends ChatMessage>(
     if (typeof options[name] !== "function") throw new TypeError(`chatRoute needs the function \`${name}\`.`);
 
   async function chatOf(owner: string, id: string): Promise<Chat> {
-    if (typeof owner !== "string" || owner === "") throw new Refusal(403, "You may not use this chat.");
+    if (typeof owner !== "string" || owner === "")
+      throw new BadRequestError(403, "You may not use this chat.");
     if (!/^[\w.~:-]{1,128}$/.test(id))
-      throw new Refusal(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
+      throw new BadRequestError(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
     // An owner such as `ann@example.com` does not fit into a log's name, and one with a slash could reach into another's chats.
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(owner)));
     const folder = `${options.prefix ?? "chats/"}owner-${toBase64Url(new Uint8Array(hash, 0, 24))}`;
@@ -87,12 +88,13 @@ export function chatRoute<Message extends ChatMessage>(
     const id = query.get("id") ?? "";
     const owner = (await options.owner(request, id)) ?? "";
     const chat = await chatOf(owner, id);
-    const isOfMessages = query.has(messagesParameter);
+    const isOfMessages = query.has(MESSAGES_PARAMETER);
     if (request.method === "GET")
       return isOfMessages
         ? Response.json(await chat.messages(), { headers: uncached })
         : chat.resume(request);
-    if (request.method === "DELETE") return (isOfMessages ? chat.clear() : chat.stop(request)).then(nothing);
+    if (request.method === "DELETE")
+      return (isOfMessages ? chat.clear() : chat.stop(request)).then(noContent);
     if (request.method !== "POST")
       return new Response(null, { status: 405, headers: { Allow: "GET, POST, DELETE" } });
     const sent = await submissionIn(request);

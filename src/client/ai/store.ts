@@ -1,6 +1,6 @@
-import { within } from "../pause.ts";
+import { unlessAborted } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
-import { Answer, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
+import { AnswerLog, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
 import { valuesIn } from "./fragments.ts";
 
 /** Where a store keeps its streams, and how. */
@@ -51,8 +51,8 @@ export function resumableStreamStore(client: Timberline, options: StoreOptions =
 }
 
 /** The package's value for a stream that has ended, and its message that ends a viewer's stream. */
-const doneValue = "DONE";
-const doneMessage = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\n";
+const DONE_VALUE = "DONE";
+const DONE_MESSAGE = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\n";
 
 /**
  * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost appends for each
@@ -74,10 +74,10 @@ class Store {
     this.#options = options;
   }
 
-  answer(streamId: string): Answer {
+  answer(streamId: string): AnswerLog {
     const { prefix = "streams/" } = this.#options;
     // An id may begin with `_` or `-`, but a part of a log's name may not.
-    return new Answer(this.#client.log(`${prefix}stream-${streamId}`), this.#options);
+    return new AnswerLog(this.#client.log(`${prefix}stream-${streamId}`), this.#options);
   }
 
   /** The model's stream. It never fails, and ends as soon as the writer does. */
@@ -91,7 +91,7 @@ class Store {
       {
         async pull(controller) {
           try {
-            const { done, value } = await within(read(), writer.signal);
+            const { done, value } = await unlessAborted(read(), writer.signal);
             if (done) return controller.close();
             last = value;
             controller.enqueue(value);
@@ -114,7 +114,7 @@ class Store {
 
   async get(key: string): Promise<string | null> {
     const state = await this.answer(parsed(key).id).state();
-    return state === null ? null : state.closed ? doneValue : "1";
+    return state === null ? null : state.closed ? DONE_VALUE : "1";
   }
 
   /** The caller that gets 1 becomes the stream's writer. */
@@ -125,12 +125,12 @@ class Store {
       return 1;
     }
     // The package expects the error of Redis for a stream that has ended.
-    if ((await this.get(key)) === doneValue) throw new Error("ERR value is not an integer or out of range");
+    if ((await this.get(key)) === DONE_VALUE) throw new Error("ERR value is not an integer or out of range");
     return 2;
   }
 
   async set(key: string, value: string): Promise<void> {
-    if (value === doneValue) await this.#writers.get(parsed(key).id)?.end();
+    if (value === DONE_VALUE) await this.#writers.get(parsed(key).id)?.end();
   }
 
   /** A writer subscribes to the requests for its stream, and a viewer to its own chunks. */
@@ -180,7 +180,7 @@ function parsed(name: string): { readonly kind: string; readonly id: string } {
 }
 
 /** Sends a stream to a viewer, without its first `skip` characters. It never throws. */
-async function show(answer: Answer, { send, left }: Viewer, skip: number): Promise<void> {
+async function show(answer: AnswerLog, { send, left }: Viewer, skip: number): Promise<void> {
   // The package waits only a second for the first message.
   send("");
   let last = "";
@@ -199,7 +199,7 @@ async function show(answer: Answer, { send, left }: Viewer, skip: number): Promi
     console.error(`The stream in ${answer.log.name} can't be read.`, error);
     lastEvents(last, broken).forEach(send);
   }
-  send(doneMessage);
+  send(DONE_MESSAGE);
 }
 
 /** The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say why the stream ends. */

@@ -1,7 +1,7 @@
 /** What a page posts, and how much of it gets into the history. */
-import { shownIdsField } from "./events.ts";
+import { SHOWN_IDS_FIELD } from "./events.ts";
 import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts";
-import { Refusal } from "./responses.ts";
+import { BadRequestError } from "./responses.ts";
 
 /** What the AI SDK's transport posts. */
 export interface Submission {
@@ -16,27 +16,27 @@ export interface Submission {
 export async function submissionIn(request: Request): Promise<Submission> {
   // A form on another site can send the user's cookies, but not this type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
-    throw new Refusal(415, "The body must have the type application/json.");
+    throw new BadRequestError(415, "The body must have the type application/json.");
   const posted = (await jsonIn(request)) as Record<string, unknown> | null;
   // The AI SDK's guide to persistence sends the last message as `message`.
-  const { messages = [posted?.message], [shownIdsField]: ids, ...body } = posted ?? {};
+  const { messages = [posted?.message], [SHOWN_IDS_FIELD]: ids, ...body } = posted ?? {};
   if (!Array.isArray(messages) || messages.length === 0 || !messages.every(isMessage))
-    throw new Refusal(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
+    throw new BadRequestError(400, "The body needs `messages`: a list of the AI SDK's UI messages.");
   // Without the ids, one message would look like an edit of the first one, and drop the whole history.
   if (posted?.messages === undefined && !Array.isArray(ids))
-    throw new Refusal(
+    throw new BadRequestError(
       400,
-      `A body with only \`message\` needs \`${shownIdsField}\`, which the transport adds.`,
+      `A body with only \`message\` needs \`${SHOWN_IDS_FIELD}\`, which the transport adds.`,
     );
   return { messages, shownIds: new Set(Array.isArray(ids) ? ids : []), body };
 }
 
 /** Leaves room for attached images, and fits into a Worker's memory. */
-const bodyMiBMax = 16;
+const BODY_MI_BMAX = 16;
 
 /** Null: the body is not JSON. Stops reading a body that is too large, whatever length it declares. */
 async function jsonIn({ body }: Request): Promise<unknown> {
-  let room = bodyMiBMax * 2 ** 20;
+  let room = BODY_MI_BMAX * 2 ** 20;
   const limit = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
       room -= chunk.byteLength;
@@ -45,7 +45,7 @@ async function jsonIn({ body }: Request): Promise<unknown> {
     },
   });
   const json = await new Response(body?.pipeThrough(limit)).json().catch(() => null);
-  if (room < 0) throw new Refusal(413, `The body is larger than ${bodyMiBMax} MiB.`);
+  if (room < 0) throw new BadRequestError(413, `The body is larger than ${BODY_MI_BMAX} MiB.`);
   return json;
 }
 
@@ -63,7 +63,8 @@ function isOfQuestion({ type, text, url, mediaType, providerReference }: Record<
   return type === "text" ? typeof text === "string" : String(type).startsWith("data-");
 }
 
-const stale = (): Refusal => new Refusal(409, "This chat has changed in another tab. Load the page again.");
+const stale = (): BadRequestError =>
+  new BadRequestError(409, "This chat has changed in another tab. Load the page again.");
 
 /**
  * The messages that the model answers. They end with a question, or with the assistant's message that goes on after a tool.
@@ -98,6 +99,6 @@ export function merged(
   if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
   // An approval is stored when the turn that runs its call begins. A stop or a crash may have lost only the output.
   if (all[index]?.parts.some((part, i) => part === own.parts[i] && isApprovedCall(part)))
-    throw new Refusal(409, "The approved tool may have run already. Send a new message to go on.");
+    throw new BadRequestError(409, "The approved tool may have run already. Send a new message to go on.");
   return all;
 }

@@ -1,13 +1,13 @@
 import { piecesOf } from "../failure.ts";
-import { backoffMs, pause, whenAborted, within } from "../pause.ts";
+import { backoffMs, pause, unlessAborted, whenAborted } from "../pause.ts";
 import {
-  answerHeader,
+  ANSWER_HEADER,
   bodyOf,
-  lastLine,
-  lastParameter,
-  messagesParameter,
-  positionParameter,
-  shownIdsField,
+  LAST_LINE,
+  LAST_PARAMETER,
+  MESSAGES_PARAMETER,
+  POSITION_PARAMETER,
+  SHOWN_IDS_FIELD,
   versionOf,
 } from "./events.ts";
 import type { ChatMessage } from "./messages.ts";
@@ -70,14 +70,14 @@ function withShownIds(prepare: Prepare): Prepare {
   return async (request) => {
     const ids = request.messages.map(({ id }) => id);
     const prepared = await prepare(request);
-    return prepared?.body ? { ...prepared, body: { ...prepared.body, [shownIdsField]: ids } } : prepared;
+    return prepared?.body ? { ...prepared, body: { ...prepared.body, [SHOWN_IDS_FIELD]: ids } } : prepared;
   };
 }
 
 /** A connection without bytes for this long is lost, ms. The server passes on the writer's keep-alives. */
-const stallMs = 60_000;
+const STALL_MS = 60_000;
 /** A viewer gives up after this many connections in a row without a new event. That takes about a minute if they fail at once. */
-const attemptsMax = 30;
+const ATTEMPTS_MAX = 30;
 
 /** An answer that a page shows. */
 interface Shown {
@@ -99,7 +99,7 @@ class Viewer {
   constructor(options: ResumableOptions) {
     this.#options = options;
     const { messages } = options;
-    this.#loaded = messages ? `${lastParameter}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
+    this.#loaded = messages ? `${LAST_PARAMETER}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
   }
 
   /** Sends a request of the transport. If the response has an answer, its body outlasts lost connections. */
@@ -109,7 +109,7 @@ class Viewer {
     const asked = init.method === "POST" ? this.#ask(url, init, before) : this.#resume(url, init, before);
     const found = asked.then((response) => shownIn(response, init));
     this.#shown = found.then((shown) => shown ?? before).catch(() => before);
-    const shown = await within(found, signal);
+    const shown = await unlessAborted(found, signal);
     const response = await asked;
     if (shown === null) return response;
     const events = (left: AbortSignal) => this.#events(response, shown, AbortSignal.any([signal, left]));
@@ -123,7 +123,7 @@ class Viewer {
   }
 
   async clear(): Promise<void> {
-    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, messagesParameter);
+    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, MESSAGES_PARAMETER);
     if (!response.ok) throw await errorOf("The chat was not cleared", response);
   }
 
@@ -155,7 +155,7 @@ class Viewer {
       const { position } = shown;
       let failure: unknown;
       try {
-        response ??= await within(this.#sendAgain(shown, { method: "GET", signal }), signal);
+        response ??= await unlessAborted(this.#sendAgain(shown, { method: "GET", signal }), signal);
         if (response.status === 200) yield* eventsOf(response, shown, signal);
       } catch (error) {
         failure = error;
@@ -166,7 +166,7 @@ class Viewer {
         throw await errorOf("The rest of the answer is not available", response);
       if (shown.position !== position) attempt = 0;
       // At a `TypeError` with the word "network", the AI SDK resumes when the page becomes visible again.
-      if (attempt === attemptsMax)
+      if (attempt === ATTEMPTS_MAX)
         throw new TypeError("The network has lost the answer.", { cause: failure });
       await pause(backoffMs(attempt), signal);
     }
@@ -187,7 +187,7 @@ class Viewer {
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();
-    const timer = setTimeout(() => ended.abort(new TypeError("The network does not answer.")), stallMs);
+    const timer = setTimeout(() => ended.abort(new TypeError("The network does not answer.")), STALL_MS);
     try {
       const response = await send(url, { ...init, signal: ended.signal });
       if (init.signal) whenAborted(init.signal, () => ended.abort());
@@ -198,7 +198,7 @@ class Viewer {
   }
 }
 
-const positionQuery = (shown: Shown | null): string => `${positionParameter}=${shown?.position ?? "newest"}`;
+const positionQuery = (shown: Shown | null): string => `${POSITION_PARAMETER}=${shown?.position ?? "newest"}`;
 const withQuery = (url: string, query: string): string =>
   query === "" ? url : `${url}${url.includes("?") ? "&" : "?"}${query}`;
 
@@ -207,7 +207,7 @@ const errorOf = async (what: string, response: Response): Promise<Error> =>
 
 function shownIn(response: Response, init: RequestInit): Shown | null {
   const request = { ...init, body: null, signal: null };
-  const position = response.headers.get(answerHeader);
+  const position = response.headers.get(ANSWER_HEADER);
   return position === null ? null : { position, isComplete: false, request };
 }
 
@@ -221,7 +221,7 @@ async function* eventsOf(
   signal: AbortSignal,
 ): AsyncGenerator<string, void, undefined> {
   const stalled = new AbortController();
-  const watch = () => setTimeout(() => stalled.abort(), stallMs);
+  const watch = () => setTimeout(() => stalled.abort(), STALL_MS);
   let timer = watch();
   let rest = "";
   try {
@@ -232,7 +232,7 @@ async function* eventsOf(
       for (const event of events) {
         const [first = ""] = event.split("\n", 1);
         if (first.startsWith("id: ")) shown.position = first.slice(4);
-        if (first === lastLine) shown.isComplete = true;
+        if (first === LAST_LINE) shown.isComplete = true;
         yield `${event}\n\n`;
       }
       timer = watch();

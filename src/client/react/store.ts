@@ -15,7 +15,7 @@ export interface LiveStatus {
 }
 
 /** Changes within this time are rendered together, ms. It is about one frame. */
-const renderMs = 16;
+const RENDER_MS = 16;
 
 /** A view of a log, as a store for React's `useSyncExternalStore`. It reads while it has its subscriber. */
 export class LogStore<Value extends object> {
@@ -54,7 +54,7 @@ export class LogStore<Value extends object> {
       notify();
     };
     const schedule = (): void => {
-      if (!isScheduled) setTimeout(publish, renderMs);
+      if (!isScheduled) setTimeout(publish, RENDER_MS);
       isScheduled = true;
     };
     const onStatus = (next: LiveStatus["status"]): void => {

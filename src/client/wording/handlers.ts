@@ -1,10 +1,10 @@
 /** How the command line and the dashboard speak of handlers. */
 import type { DeadLetter, ReplayCount } from "../handler.ts";
 import type { HandlerSummary } from "../handler-state.ts";
-import { count, listOf, span, visible } from "./text.ts";
+import { count, formatList, span, visible } from "./text.ts";
 
 /** A record that has waited longer than this gets a warning, ms. */
-const lagAgeMaxMs = 60_000;
+const LAG_AGE_MAX_MS = 60_000;
 
 /** The first line of an error. The stack follows it. */
 export const errorSummary = (error: string): string => visible(error.split("\n", 1)[0] ?? "");
@@ -44,7 +44,7 @@ const troubles: readonly ((handler: HandlerSummary) => HandlerTrouble | false)[]
     },
   ({ name, status, lagAgeMs }) =>
     status === "active" &&
-    lagAgeMs > lagAgeMaxMs && { name, text: `is ${span(lagAgeMs)} behind`, advice: see("where", name) },
+    lagAgeMs > LAG_AGE_MAX_MS && { name, text: `is ${span(lagAgeMs)} behind`, advice: see("where", name) },
   ({ name, deadLetters }) =>
     deadLetters > 0 && {
       name,
@@ -71,6 +71,6 @@ export function handlerTroubleText(handlers: readonly HandlerSummary[]): string 
   const [worst, ...rest] = handlerTroubles(handlers);
   if (worst === undefined) return null;
   const others = rest.map(({ name }) => name);
-  const more = others.length === 0 ? "" : ` There is other trouble in ${listOf("handler", others)}.`;
+  const more = others.length === 0 ? "" : ` There is other trouble in ${formatList("handler", others)}.`;
   return `the handler ${worst.name} ${worst.text}${worst.advice}${more}`;
 }

@@ -7,7 +7,7 @@ import type {
 } from "../cluster-status.ts";
 import { handlerTroubleText } from "./handlers.ts";
 import { overloadText, stuckText } from "./splits.ts";
-import { count, listOf, nodeName, percent, visible } from "./text.ts";
+import { count, formatList, nodeName, percent, visible } from "./text.ts";
 
 /** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
 export interface Health {
@@ -21,29 +21,29 @@ export const warning = (text: string): Health => ({ level: "warning", text });
 export const down = (text: string): Health => ({ level: "down", text });
 
 /** A member that lacks more entries than this is behind, and not just a moment late. */
-const lagMax = 10_000;
+const LAG_MAX = 10_000;
 
 /** Above this share of its storage, a node is nearly full. */
-const storageShareMax = 0.8;
+const STORAGE_SHARE_MAX = 0.8;
 
 /** A node also counts as full if its share of used storage is this close to the fullest node's share. */
-const fullShareSpread = 0.03;
+const FULL_SHARE_SPREAD = 0.03;
 
 /** More elections in a minute than this get a warning. */
-const electionsMax = 3;
+const ELECTIONS_MAX = 3;
 
 /** How a text refers to its shard. A cluster's only shard is called "the cluster". */
-export interface Subject {
+export interface ShardWording {
   readonly noun: "cluster" | "shard";
   /** What a command needs to reach the shard: ` --shard 8`, or nothing. */
   readonly flag: string;
 }
 
-const onlyShard: Subject = { noun: "cluster", flag: "" };
-const oneOfShards = (id: string): Subject => ({ noun: "shard", flag: ` --shard ${id}` });
+const onlyShard: ShardWording = { noun: "cluster", flag: "" };
+const oneOfShards = (id: string): ShardWording => ({ noun: "shard", flag: ` --shard ${id}` });
 
 /** Finds what is wrong with a shard; null: nothing. */
-type Diagnose = (shard: ShardSummary, subject: Subject) => Health | null;
+type Diagnose = (shard: ShardSummary, subject: ShardWording) => Health | null;
 
 /**
  * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last minute had, if that is
@@ -104,16 +104,16 @@ export function worstIn(status: ClusterStatus, diagnose: Diagnose): Health | nul
   const alike = found.filter((one) => one.text === text).map((one) => one.shard.id);
   const others = found.filter((one) => one.text !== text).map((one) => one.shard.id);
   const own = alike.length === 1 ? diagnose(shard, oneOfShards(shard.id))?.text : text;
-  const more = others.length === 0 ? "" : ` There is other trouble in ${listOf("shard", others)}.`;
-  return { level, text: `${listOf("Shard", alike)}: ${own}${more}` };
+  const more = others.length === 0 ? "" : ` There is other trouble in ${formatList("shard", others)}.`;
+  return { level, text: `${formatList("Shard", alike)}: ${own}${more}` };
 }
 
-function troubleOf(shard: ShardSummary, subject: Subject, elections = 0): Health | null {
+function troubleOf(shard: ShardSummary, subject: ShardWording, elections = 0): Health | null {
   return (
     unavailable(shard) ??
     exhausted(shard, subject) ??
     (shard.storageFull ? fullHealth(shard, subject) : null) ??
-    (elections > electionsMax ? flapping(elections, subject) : null) ??
+    (elections > ELECTIONS_MAX ? flapping(elections, subject) : null) ??
     (shard.leader === null ? leaderless(shard) : null) ??
     degraded(shard, subject)
   );
@@ -132,7 +132,7 @@ function leaderless({ members }: ShardSummary): Health {
   return down(`There is no leader now: ${cause}. Look again in a few seconds.`);
 }
 
-function exhausted({ members, leader }: ShardSummary, { noun }: Subject): Health | null {
+function exhausted({ members, leader }: ShardSummary, { noun }: ShardWording): Health | null {
   const full = members.filter(({ storageExhausted }) => storageExhausted);
   if (full.length === 0) return null;
   const cause = `Cloudflare has no more storage for ${named(full)}: the free plan ends at 1 GB for a node and 5 GB for the account.`;
@@ -143,14 +143,14 @@ function exhausted({ members, leader }: ShardSummary, { noun }: Subject): Health
   return down(`${cause} ${step}`);
 }
 
-function fullHealth({ members }: ShardSummary, { noun }: Subject): Health {
+function fullHealth({ members }: ShardSummary, { noun }: ShardWording): Health {
   const most = Math.max(...members.map((member) => storageShare(member) ?? 0));
-  const full = members.filter((member) => (storageShare(member) ?? 0) >= most - fullShareSpread);
+  const full = members.filter((member) => (storageShare(member) ?? 0) >= most - FULL_SHARE_SPREAD);
   const text = `The storage of ${named(full)} is full, so the ${noun} refuses records and new logs, and serves all else. Delete or trim logs.`;
   return down(text);
 }
 
-function flapping(elections: number, { noun }: Subject): Health {
+function flapping(elections: number, { noun }: ShardWording): Health {
   const text = `The ${noun} had ${elections} elections in the last minute, and appends wait during each. Maybe its leaders crash: look for errors in the Worker's log, in Cloudflare's dashboard.`;
   return warning(text);
 }
@@ -214,12 +214,12 @@ function recoveryAdvice(silent: readonly ClusterMember[], needed: number): strin
   return `The storage of ${named(silent.filter(isFaulty))} is lost or damaged, so waiting does not help: ${salvage}.`;
 }
 
-function degraded(shard: ShardSummary, { noun, flag }: Subject): Health | null {
+function degraded(shard: ShardSummary, { noun, flag }: ShardWording): Health | null {
   const { configuration, members, split, overload } = shard;
   const waiting = members.filter(isUnstarted);
   const faulty = members.filter(isFaulty);
   const missing = members.filter((member) => !isUp(member));
-  const behind = members.filter(({ lag = 0 }) => lag > lagMax);
+  const behind = members.filter(({ lag = 0 }) => lag > LAG_MAX);
   const full = nearlyFull(members);
   const damaged = members.filter(({ corruptEntries = 0 }) => corruptEntries > 0);
   const text = [
@@ -259,7 +259,7 @@ function partlyGrown(status: ClusterStatus): Health | null {
   return worstIn(status, (shard) => (hasOneNode(shard) ? warning(text) : null));
 }
 
-const oneNodeRisk =
+const ONE_NODE_RISK =
   "Its logs are unavailable while its region is down, and you need a backup if its storage is lost or " +
   "damaged. To grow to three regions, use `timberline members set`.";
 
@@ -272,7 +272,7 @@ function wellText(status: ClusterStatus): string {
   const sleeps = shards.every(({ asleep }) => asleep) ? " It sleeps until the next request." : "";
   if (shards.every(hasOneNode)) {
     const one = shards.length === 1 ? "There is only one node" : "Each shard has only one node";
-    return `All is well. ${one}.${sleeps} ${oneNodeRisk}`;
+    return `All is well. ${one}.${sleeps} ${ONE_NODE_RISK}`;
   }
   const leads = shards.length === 1 ? `node ${status.leader} leads` : "each shard has a leader";
   return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}`;
@@ -296,7 +296,7 @@ export function shardFacts(shard: ShardSummary) {
 }
 
 function nearlyFull(members: readonly ClusterMember[]): readonly ClusterMember[] {
-  return members.filter((member) => (storageShare(member) ?? 0) > storageShareMax);
+  return members.filter((member) => (storageShare(member) ?? 0) > STORAGE_SHARE_MAX);
 }
 
 /** How much of the room for its database a member uses: 1 is full. */
@@ -311,7 +311,7 @@ const isUnstarted = ({ state }: ClusterMember): boolean => state === "prepared";
 
 const isUp = ({ state }: ClusterMember): boolean => state === "started" || state === "prepared";
 
-const named = (members: readonly ClusterMember[]): string => listOf("node", members.map(nodeName));
+const named = (members: readonly ClusterMember[]): string => formatList("node", members.map(nodeName));
 
 /** Names the members, followed by the text for `one` member or for `several`. */
 const namedWith = (members: readonly ClusterMember[], one: string, several: string): string =>

@@ -6,7 +6,7 @@ import type { Limits, Tenant } from "../cluster.ts";
 import type { Region } from "../cluster-status.ts";
 import type { ConsumerState } from "../consumer.ts";
 import { camelCased } from "../errors.ts";
-import { count, exactSpan, size, span, time } from "./text.ts";
+import { count, exactSpan, formatTime, size, span } from "./text.ts";
 
 /** Which records a log keeps: `36 hours, 1,000 records`. */
 export function retentionText({ ageMs, bytes, records }: Retention): string {
@@ -31,7 +31,7 @@ const texts: Record<Setting["type"], (value: never) => string | null> = {
   boolean: (isOn: boolean) => (isOn ? "yes" : null),
   count: String,
   seconds: (seconds: number) => exactSpan(seconds * 1_000),
-  time,
+  time: formatTime,
   mediaType: String,
   retention: retentionText,
   archive: archiveText,
@@ -53,7 +53,7 @@ export function trimmedText(consumers: readonly ConsumerState[], earliest: numbe
 }
 
 /** What a signed token says (docs/reference/authorization.md). */
-export interface Permissions {
+export interface TokenClaims {
   readonly actions: readonly string[];
   readonly prefix: string;
   /** ms since the epoch; null: never. */
@@ -64,7 +64,7 @@ export interface Permissions {
 /**
  * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if the token is genuine.
  */
-export function signedPermissions(token: string): Permissions | null {
+export function signedPermissions(token: string): TokenClaims | null {
   const { exp, actions, prefix, limits } = claimsOf(token);
   if (!Array.isArray(actions) || typeof prefix !== "string") return null;
   return {
@@ -75,7 +75,7 @@ export function signedPermissions(token: string): Permissions | null {
   };
 }
 
-export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Permissions): string {
+export function permissionsText({ actions, prefix, expiresAt, limits = {} }: TokenClaims): string {
   const logs = prefix === "" ? "all logs" : `logs whose names begin with "${prefix}"`;
   const end = expiresAt === null ? "It never expires." : expiryText(expiresAt);
   const limited = limitsText(limits);
@@ -83,7 +83,7 @@ export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Per
 }
 
 function expiryText(at: number): string {
-  return `It ${at > Date.now() ? "expires" : "has expired:"} ${time(at)}.`;
+  return `It ${at > Date.now() ? "expires" : "has expired:"} ${formatTime(at)}.`;
 }
 
 function claimsOf(token: string): JWTPayload {

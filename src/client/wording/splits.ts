@@ -1,11 +1,11 @@
 import type { ShardOverload, ShardSplit, ShardSummary } from "../cluster-status.ts";
-import { listOf, nodeName, span } from "./text.ts";
+import { formatList, nodeName, span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck, ms. */
 const stepMsMax = { copying: 3_600_000, bootstrapping: 60_000, clearing: 3_600_000 } as const;
 
 /** What a split does, for somebody who is about to ask for one. */
-export const splitExplanation =
+export const SPLIT_EXPLANATION =
   "About half of its logs move to a new shard, with a leader and nodes of its own. Requests go on meanwhile. Shards never join again.";
 
 /** How far the splits of these shards are, in one sentence for each shard that takes part in one. */
@@ -25,7 +25,7 @@ function progressText(id: string, split: ShardSplit): string {
 
 function waitsText({ into, waitsFor }: ShardSplit): string {
   if (waitsFor.length === 0) return "";
-  return ` It waits for ${listOf("node", waitsFor.map(nodeName))} of shard ${into}.`;
+  return ` It waits for ${formatList("node", waitsFor.map(nodeName))} of shard ${into}.`;
 }
 
 /** What to do about a split whose step takes too long; null: it does not. */

@@ -33,14 +33,14 @@ export function exactSpan(ms: number): string {
 }
 
 /** How far a time, ms since the epoch, is from now. */
-export function distance(at: number): string {
+export function relativeTime(at: number): string {
   const ms = at - Date.now();
   return ms > 0 ? `in ${span(ms)}` : `${span(-ms)} ago`;
 }
 
 /** A time, ms since the epoch, and how far it is from now. */
-export function time(at: number): string {
-  return `${new Date(at).toISOString().replace(/\.\d+Z$/, "Z")} (${distance(at)})`;
+export function formatTime(at: number): string {
+  return `${new Date(at).toISOString().replace(/\.\d+Z$/, "Z")} (${relativeTime(at)})`;
 }
 
 /** A measured value, with few digits: `1.5`, `2,000`. */
@@ -56,7 +56,7 @@ export function count(number: number, what: string): string {
 export const percent = (share: number): string => `${Math.round(share * 100)} %`;
 
 /** `shard 8`, `shards 4 and 8`. */
-export const listOf = (what: string, names: readonly string[]): string =>
+export const formatList = (what: string, names: readonly string[]): string =>
   `${what}${names.length === 1 ? "" : "s"} ${new Intl.ListFormat("en").format(names)}`;
 
 /** `2 (weur)`. */

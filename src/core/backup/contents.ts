@@ -8,7 +8,7 @@ import {
   decodeConsumer,
   decodeLimits,
   hasLimits,
-  type Limits,
+  type TenantLimits,
 } from "../log/metadata.ts";
 import { firstSlotOf, hasSlot, holds, shardIdOf, slotOf } from "../log/slot.ts";
 import {
@@ -21,7 +21,7 @@ import {
   type SetMetadataEntry,
   toSeq,
 } from "../log/types.ts";
-import { type FoundLog, type Span, withoutGaps } from "./found-logs.ts";
+import { type FoundLog, type RecordRange, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
 import { type Extent, type FoundHandlers, handlersIn, mergedControls } from "./handlers.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
@@ -43,7 +43,7 @@ export interface Contents {
   /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
   /** The newest stored limits of tenants. */
-  readonly limits: readonly (readonly [prefix: string, limits: Limits])[];
+  readonly limits: readonly (readonly [prefix: string, limits: TenantLimits])[];
   /** The newest control of each handler, by name. */
   readonly controls: ReadonlyMap<string, Control>;
   /** What a salvage could not read, with the name of the shard. */
@@ -151,7 +151,7 @@ class Incarnation {
   #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
   /** The last records that came in rows without a gap. */
-  #run: Span = { from: 0, until: 0 };
+  #run: RecordRange = { from: 0, until: 0 };
 
   constructor(shard: string, id: LogId) {
     this.shard = shard;
@@ -272,18 +272,18 @@ class Incarnation {
 }
 
 /** A log to restore. */
-export interface Target {
+export interface RestoreTarget {
   readonly log: FoundLog;
   /** The log's name after the restore. */
   readonly name: string;
   readonly state: LogState;
   /** The records that come from the archive, including records that are copied from other logs. */
-  readonly archived: readonly Span[];
+  readonly archived: readonly RecordRange[];
 }
 
 /** The records that a target gets from one incarnation. */
-export interface Source extends Span {
-  readonly target: Target;
+export interface RestoreSource extends RecordRange {
+  readonly target: RestoreTarget;
   /** Whether the records were appended to a fork's source. Then the target does not know their producers. */
   readonly isInherited: boolean;
 }
@@ -291,8 +291,8 @@ export interface Source extends Span {
 /** What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the records. */
 export interface Selection {
   readonly extent: Extent;
-  readonly targets: readonly Target[];
-  readonly sources: ReadonlyMap<string, Source>;
+  readonly targets: readonly RestoreTarget[];
+  readonly sources: ReadonlyMap<string, RestoreSource>;
 }
 
 const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
@@ -327,7 +327,7 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
   const neighbours = logs.filter(({ shard }) => shard === log.shard);
   const shared = lineage.flatMap((ancestor) => archivedIn(ancestor, neighbours));
   const target = { log, name, state, archived: [...shared, ...log.archived] };
-  const sources = new Map<string, Source>();
+  const sources = new Map<string, RestoreSource>();
   for (const [at, { log: id, until }] of lineage.entries()) {
     const first = Math.max(state.start, lineage[at - 1]?.until ?? 0);
     sources.set(logKey(log.shard, id), { target, from: first, until, isInherited: true });
@@ -337,7 +337,7 @@ export function oneLog({ logs }: Contents, from: string, name: string): Selectio
 }
 
 /** The archived records that a fork shares with one of its ancestors. */
-function archivedIn({ log, until }: Ancestor, logs: readonly FoundLog[]): readonly Span[] {
+function archivedIn({ log, until }: Ancestor, logs: readonly FoundLog[]): readonly RecordRange[] {
   const archived = logs.find(({ id }) => id === log)?.archived ?? [];
   return archived
     .filter(({ from }) => from < until)

@@ -27,7 +27,7 @@ export interface FoundLog {
   /** The index of the row that holds its snapshot; null: it has none. */
   readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */
-  readonly archived: readonly Span[];
+  readonly archived: readonly RecordRange[];
   /** The backup has all its records from here to its tail. */
   readonly denseFrom: number;
   /** Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them. */
@@ -41,7 +41,7 @@ export interface FoundProgress {
 }
 
 /** Records of a log, `until` exclusive. */
-export interface Span {
+export interface RecordRange {
   readonly from: number;
   readonly until: number;
 }

@@ -19,10 +19,10 @@ export class BackupError extends Error {
 }
 
 /** The payload's length and a checksum, 4 bytes each, big-endian. */
-const headBytes = 8;
+const HEAD_BYTES = 8;
 
 /** The largest payload, bytes. No section is this large. The limit keeps a reader from waiting if a length is damaged. */
-const payloadBytesMax = 8 * 1_048_576;
+const PAYLOAD_BYTES_MAX = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */
 function checksumOf(length: Uint8Array, payload: Uint8Array): number {
@@ -31,23 +31,23 @@ function checksumOf(length: Uint8Array, payload: Uint8Array): number {
 
 /** Frames a payload with its length and checksum. */
 export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(headBytes + payload.length);
+  const bytes = new Uint8Array(HEAD_BYTES + payload.length);
   const head = new DataView(bytes.buffer);
   head.setUint32(0, payload.length);
   head.setUint32(4, checksumOf(bytes.subarray(0, 4), payload));
-  bytes.set(payload, headBytes);
+  bytes.set(payload, HEAD_BYTES);
   return bytes;
 }
 
 /** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
 export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const pieces = new Pieces();
+  const pieces = new ByteQueue();
   /** The head of the frame whose payload is still to come. */
   let head: Uint8Array | null = null;
   for await (const chunk of chunks) {
     pieces.push(chunk);
     for (;;) {
-      head ??= pieces.take(headBytes);
+      head ??= pieces.take(HEAD_BYTES);
       const payload = head && pieces.take(lengthIn(head));
       if (head === null || payload === null) break;
       if (checksumOf(head.subarray(0, 4), payload) !== viewOf(head).getUint32(4)) throw damaged();
@@ -60,7 +60,7 @@ export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
 
 function lengthIn(head: Uint8Array): number {
   const length = viewOf(head).getUint32(0);
-  if (length > payloadBytesMax) throw damaged();
+  if (length > PAYLOAD_BYTES_MAX) throw damaged();
   return length;
 }
 
@@ -69,7 +69,7 @@ function damaged(): BackupError {
 }
 
 /** Bytes that have come in pieces. Each is copied once. */
-export class Pieces {
+export class ByteQueue {
   #pieces: Uint8Array[] = [];
   length = 0;
 

@@ -14,13 +14,13 @@ import {
   type Seq,
   toSeq,
 } from "../log/types.ts";
-import { logKey, type Selection, type Source, type Target } from "./contents.ts";
+import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
 import { BackupError } from "./frames.ts";
 import { type Extent, handlerSteps } from "./handlers.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
-export interface ReplayOptions {
+export interface BackupReplayOptions {
   /** As in `Restored`. */
   readonly from: string;
   readonly until: RestorePoint;
@@ -39,7 +39,7 @@ export interface ReplayOptions {
 export async function* stepsOf(
   read: () => AsyncIterable<Section>,
   selection: Selection,
-  options: ReplayOptions,
+  options: BackupReplayOptions,
 ): AsyncGenerator<RestoreCommand> {
   const replay = new Replay(selection, options);
   do {
@@ -69,15 +69,15 @@ async function* pass(
 
 class Replay {
   readonly #sources: Selection["sources"];
-  readonly #options: ReplayOptions;
+  readonly #options: BackupReplayOptions;
   /** The logs that have begun, with their ends. */
-  readonly #tails = new Map<Target, Seq>();
+  readonly #tails = new Map<RestoreTarget, Seq>();
   /** How many batches were added to their logs. */
   taken = 0;
   /** For each log: the start of the first row that was left out in this pass over the backup. */
-  readonly leftOut = new Map<Target, Seq>();
+  readonly leftOut = new Map<RestoreTarget, Seq>();
 
-  constructor({ sources }: Selection, options: ReplayOptions) {
+  constructor({ sources }: Selection, options: BackupReplayOptions) {
     this.#sources = sources;
     this.#options = options;
   }
@@ -118,12 +118,12 @@ class Replay {
       yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
   }
 
-  #tailOf(target: Target): Seq {
+  #tailOf(target: RestoreTarget): Seq {
     return this.#tails.get(target) ?? target.state.start;
   }
 
   /** Whether all records of a log before `to` have come. Then its next records can follow, or a fork can begin. */
-  #mayReach(target: Target, to: Seq): boolean {
+  #mayReach(target: RestoreTarget, to: Seq): boolean {
     const { state } = target;
     const tail = this.#tailOf(target);
     const isGap = to <= (this.leftOut.get(target) ?? to) && !isArchived(target, tail, to);
@@ -132,17 +132,17 @@ class Replay {
   }
 
   /** The log that a fork shares records with; undefined: none, or the records are copied. */
-  #sourceOf({ log, state }: Target): Target | undefined {
+  #sourceOf({ log, state }: RestoreTarget): RestoreTarget | undefined {
     return state.fork === null ? undefined : this.#sources.get(logKey(log.shard, state.fork.source))?.target;
   }
 
   /** Goes to the end of a log, whose last records may be trimmed. */
-  *reach(target: Target): Generator<RestoreCommand> {
+  *reach(target: RestoreTarget): Generator<RestoreCommand> {
     yield* this.#begin(target, target.state.createdAt);
     yield* this.#skip(target, target.log.tail);
   }
 
-  *finish(target: Target, extent: Extent): Generator<RestoreCommand> {
+  *finish(target: RestoreTarget, extent: Extent): Generator<RestoreCommand> {
     const { log, state } = target;
     const { tail, timestamp, deleted, hasLaterChanges } = log;
     // This log was being restored when it was backed up, so it has only a part of its records.
@@ -171,7 +171,7 @@ class Replay {
   }
 
   /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
-  *#begin(target: Target, firstAt: number): Generator<RestoreCommand> {
+  *#begin(target: RestoreTarget, firstAt: number): Generator<RestoreCommand> {
     if (this.#tails.has(target)) return;
     const { start, beyond, contentType, fork, archive } = target.state;
     const createdAt = Math.min(target.state.createdAt, firstAt);
@@ -187,25 +187,28 @@ class Replay {
     yield this.#step(target, { kind: "begin", start, beyond, createdAt, fork: forked, contentType, archive });
   }
 
-  *#skip(target: Target, to: Seq): Generator<RestoreCommand> {
+  *#skip(target: RestoreTarget, to: Seq): Generator<RestoreCommand> {
     if (to <= (this.#tails.get(target) ?? 0)) return;
     this.#tails.set(target, to);
     yield this.#step(target, { kind: "skip", to });
   }
 
-  #step({ name }: Target, step: RestoreStep): RestoreCommand {
+  #step({ name }: RestoreTarget, step: RestoreStep): RestoreCommand {
     return { kind: "restore", name, from: this.#options.from, step };
   }
 }
 
 /** Whether any of these records comes from the archive. */
-const isArchived = ({ archived }: Target, start: Seq, end: Seq): boolean =>
+const isArchived = ({ archived }: RestoreTarget, start: Seq, end: Seq): boolean =>
   archived.some(({ from, until }) => from < end && until > start);
 
 const producerOf = (entry: LogEntry): ProducerTuple | null => ("producer" in entry ? entry.producer : null);
 
 /** The records of an entry that a log gets from this source; null if there are none. */
-function batchFrom({ from, until }: Source, entry: LogEntry): (Batch & { readonly start: Seq }) | null {
+function batchFrom(
+  { from, until }: RestoreSource,
+  entry: LogEntry,
+): (Batch & { readonly start: Seq }) | null {
   const batch = batchOf(entry);
   if (batch === null) return null;
   const { start } = entry;

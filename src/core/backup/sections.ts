@@ -1,14 +1,14 @@
 import { decodeLogEntry } from "../log/entry-codec.ts";
 import {
   CodecError,
-  fromEntry,
   pack,
-  toEntry,
+  packEntry,
   toList,
   toNatural,
   toRaftIndex,
   toText,
   unpack,
+  unpackEntry,
 } from "../log/packed.ts";
 import { clusterNameOf, SLOTS, type Slots, shardNameAt } from "../log/slot.ts";
 import type { LogEntry, LogId } from "../log/types.ts";
@@ -17,8 +17,8 @@ import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { BackupError, frame, framesOf } from "./frames.ts";
 
 /** The version of the file's form. Raise it when an older reader can't read the file any more. */
-const backupVersion = 1;
-const magic = "timberline-backup";
+const BACKUP_VERSION = 1;
+const MAGIC = "timberline-backup";
 
 /**
  * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
@@ -103,11 +103,11 @@ export function encodeSection(section: Section): Uint8Array<ArrayBuffer> {
 function fieldsOf(section: Section): readonly unknown[] {
   switch (section.kind) {
     case "head":
-      return [magic, backupVersion, section.shard, section.since, ...fieldsOfSource(section)];
+      return [MAGIC, BACKUP_VERSION, section.shard, section.since, ...fieldsOfSource(section)];
     case "rows":
-      return ["rows", section.after, section.upTo, section.entries.map(fromEntry)];
+      return ["rows", section.after, section.upTo, section.entries.map(packEntry)];
     case "archived":
-      return ["archived", section.entries.map(fromEntry)];
+      return ["archived", section.entries.map(packEntry)];
     case "loss":
       return ["loss", section.cause, section.at, section.log];
     case "end":
@@ -116,7 +116,7 @@ function fieldsOf(section: Section): readonly unknown[] {
 }
 
 /** How far a backup is written or read. */
-export class Position {
+export class BackupPosition {
   /** The shards that have ended. */
   readonly shards: WholeShard[] = [];
   /** The head of the present shard. Null: that head comes next. */
@@ -187,7 +187,7 @@ export class Position {
 /** The sections of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
 export async function* sectionsOf(
   chunks: AsyncIterable<Uint8Array>,
-  position = new Position(),
+  position = new BackupPosition(),
 ): AsyncGenerator<Section> {
   for await (const payload of framesOf(chunks)) {
     const section = decodeSection(payload, position.isEmpty);
@@ -199,7 +199,7 @@ export async function* sectionsOf(
 }
 
 /** The error for a section that can't come next. */
-function misplaced(section: Section, { head, upTo, after, slot, isWhole }: Position): BackupError {
+function misplaced(section: Section, { head, upTo, after, slot, isWhole }: BackupPosition): BackupError {
   if (section.kind === "head" && head === null && !isWhole)
     return new BackupError("damaged", "It lacks a shard, or has one of another cluster.");
   const isStart = section.kind === "rows" || (section.kind === "end" && section.slots.from === slot);
@@ -218,9 +218,9 @@ function misplaced(section: Section, { head, upTo, after, slot, isWhole }: Posit
 export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
   try {
     const [kind, ...fields] = unpack(payload);
-    if (isFirst && kind !== magic) throw new CodecError("the head is missing");
+    if (isFirst && kind !== MAGIC) throw new CodecError("the head is missing");
     switch (kind) {
-      case magic:
+      case MAGIC:
         return toHead(fields);
       case "rows":
         return toRows(fields);
@@ -241,7 +241,7 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
 }
 
 function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): Head {
-  if (toNatural(version) > backupVersion)
+  if (toNatural(version) > BACKUP_VERSION)
     throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
   const head = { kind: "head", shard: toText(shard), since: toNatural(since) } as const;
   if (from === undefined) return head;
@@ -267,7 +267,7 @@ function toRows([after, upTo, rows]: readonly unknown[]): Rows {
 }
 
 function toIntact(row: unknown): Entry {
-  const entry = toEntry(row);
+  const entry = unpackEntry(row);
   if (!isIntact(entry)) throw new CodecError(`row ${entry.index} is damaged`);
   return entry;
 }

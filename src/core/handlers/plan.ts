@@ -8,7 +8,7 @@ import { matchesGlob } from "./pattern.ts";
 import { blankCursor, type Control, type Cursor, type Delay, type Replay, type RetryState } from "./state.ts";
 
 /** A handler, and one log as far as it is committed. */
-export interface Source {
+export interface HandlerSource {
   readonly handler: Declaration;
   readonly control: Control;
   /** The newest incarnation of the log's name, deleted or not. */
@@ -19,7 +19,7 @@ export interface Source {
 }
 
 /** Each step has the cursor that it starts from, which may not be stored yet. */
-export type Step = { readonly cursor: Cursor } & (
+export type PlannedStep = { readonly cursor: Cursor } & (
   | { readonly kind: "idle" }
   | { readonly kind: "store" }
   /** Null: until an operator acts. */
@@ -34,10 +34,10 @@ export const handles = ({ pattern }: Declaration, log: string): boolean =>
   !log.startsWith("_") && matchesGlob(pattern, log);
 
 /** Objects get new code up to 30 seconds after the Worker. Appends in that time must not be skipped. */
-const deploymentMs = 60_000;
+const DEPLOYMENT_MS = 60_000;
 
 export function firstControl({ from }: Declaration, secret: string, now: number): Control {
-  const createdAt = Math.max(0, now - deploymentMs);
+  const createdAt = Math.max(0, now - DEPLOYMENT_MS);
   return {
     createdAt,
     from: from === "tail" ? createdAt : from,
@@ -50,7 +50,7 @@ export function firstControl({ from }: Declaration, secret: string, now: number)
 }
 
 /** The key of the ids of a log's records. */
-export function secretOf({ control, incarnation }: Source): string {
+export function secretOf({ control, incarnation }: HandlerSource): string {
   const slot = slotOfLog(incarnation);
   return control.secrets.findLast(([first], at) => first <= slot || at === 0)?.[1] ?? "";
 }
@@ -64,7 +64,7 @@ export const mustWait = ({ backoff }: RetryState, now: number): boolean =>
   backoff === null || isInForce(backoff, now);
 
 /** The next step for a log whose outbox is delivered. */
-export function nextStep(stored: Cursor, source: Source, now: number): Step {
+export function nextStep(stored: Cursor, source: HandlerSource, now: number): PlannedStep {
   const { control } = source;
   const step = work({ ...stored, retry: unlessResumed(stored.retry, control) }, source);
   const { kind, cursor } = step;
@@ -74,7 +74,7 @@ export function nextStep(stored: Cursor, source: Source, now: number): Step {
   return retry !== null && mustWait(retry, now) ? { kind: "wait", cursor, delay: retry.backoff } : step;
 }
 
-function work(stored: Cursor, source: Source): Step {
+function work(stored: Cursor, source: HandlerSource): PlannedStep {
   const { handler, incarnation, tail } = source;
   // A restore writes the cursor of a log that may not be committed yet.
   const isReady = !isIncomplete(incarnation) && stored.log <= incarnation.id;
@@ -95,13 +95,13 @@ function work(stored: Cursor, source: Source): Step {
   return { kind: "invoke", cursor, until: Math.min(position + size, end) };
 }
 
-function gap(cursor: Cursor, until: number, what: string): Step {
+function gap(cursor: Cursor, until: number, what: string): PlannedStep {
   const error = `Records ${cursor.position} to ${until - 1} ${what} before they were handled.`;
   return { kind: "gap", cursor, until, error };
 }
 
 /** The unhandled records that went with an expired incarnation. Null: there are none. */
-function expiredGap(stored: Cursor, { incarnation, control }: Source): Step | null {
+function expiredGap(stored: Cursor, { incarnation, control }: HandlerSource): PlannedStep | null {
   const { expired } = incarnation.state;
   if (expired === undefined || stored.log > expired.log) return null;
   if (stored.log === 0 && expired.lastUsedAt < owedSince(control)) return null;
@@ -114,18 +114,18 @@ function expiredGap(stored: Cursor, { incarnation, control }: Source): Step | nu
 const owedSince = ({ from, createdAt }: Control): number => from || createdAt;
 
 /** Whether the handler is owed all records of a log. Then it must show if some are trimmed already. */
-const isOwedWhole = ({ incarnation, control }: Source): boolean =>
+const isOwedWhole = ({ incarnation, control }: HandlerSource): boolean =>
   incarnation.state.createdAt >= owedSince(control);
 
 /**
  * A log that is older than its handler begins at a record that is still there. Suppose that a record is
  * appended and trimmed before its turn. Only a stored position can show the loss.
  */
-const needsFirstCursor = (stored: Cursor, source: Source): boolean =>
+const needsFirstCursor = (stored: Cursor, source: HandlerSource): boolean =>
   stored.log !== source.incarnation.id && !isOwedWhole(source);
 
 /** The cursor for the log's present incarnation, after the replays that it has not applied yet. */
-export function positioned(stored: Cursor, source: Source): Cursor {
+export function positioned(stored: Cursor, source: HandlerSource): Cursor {
   const { incarnation, control } = source;
   const { id, state } = incarnation;
   let cursor = stored;
@@ -153,7 +153,7 @@ function replayed(cursor: Cursor, { at, emits }: Replay, position: number): Curs
 }
 
 /** Where a replay begins. Of a fork, a handler gets only the fork's own records. */
-export function positionOf(from: Replay["from"], { incarnation, tail, seek }: Source): number {
+export function positionOf(from: Replay["from"], { incarnation, tail, seek }: HandlerSource): number {
   const { start, earliest } = incarnation.state;
   const wanted = "seq" in from ? from.seq : from.timestamp && seek(from.timestamp);
   return Math.min(tail, Math.max(wanted, start, earliest));

@@ -7,7 +7,7 @@ import { slotOfLog } from "../log/slot.ts";
 import { appendCommand } from "../log/state.ts";
 import type { AppendCommand } from "../log/types.ts";
 import type { Handled, Invocation, RecordFailure } from "./invocation.ts";
-import type { Source } from "./plan.ts";
+import type { HandlerSource } from "./plan.ts";
 import {
   type Cursor,
   LETTER_COPY_BYTES_MAX,
@@ -20,7 +20,7 @@ import {
 } from "./state.ts";
 
 /** A source, and what the leader knows when a result arrives. */
-export interface ResultContext extends Source {
+export interface ResultContext extends HandlerSource {
   /** Ms since the epoch. */
   readonly now: number;
   /** Uniform in [0, 1). */
@@ -31,7 +31,7 @@ export interface ResultContext extends Source {
   readonly openLetters: number;
 }
 
-const backoffMsMax = 3_600_000;
+const BACKOFF_MS_MAX = 3_600_000;
 
 /**
  * The state after one more failure. The delay doubles up to 60 times the first one. After that it grows
@@ -40,7 +40,7 @@ const backoffMsMax = 3_600_000;
 export function failedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
   const { handler, control, now, random } = context;
   const { since = now, failures = 0, attempts = 0 } = before ?? {};
-  const capMs = Math.min(backoffMsMax, Math.max(60 * handler.retryDelayMs, (now - since) / 10));
+  const capMs = Math.min(BACKOFF_MS_MAX, Math.max(60 * handler.retryDelayMs, (now - since) / 10));
   const ms = Math.ceil(Math.min(handler.retryDelayMs * 2 ** failures, capMs) * (0.75 + random() / 2));
   const backoff = { until: now + ms, ms };
   return { error, since, at: now, failures: failures + 1, attempts, backoff, resumedAt: control.resumedAt };
@@ -117,7 +117,7 @@ export function afterGap(before: Cursor, until: number, error: string, context: 
 }
 
 /** One deployment can lose two calls: one with the runner, one with the leader. More make a log suspect. */
-const lostCallsSuspect = 3;
+const LOST_CALLS_SUSPECT = 3;
 /** From this many on, each lost call counts against the one record that it carried. */
 export const LOST_CALLS_MAX = 5;
 export const CRASHED = "The handler was reset during each call, maybe for lack of memory or processor time.";
@@ -126,17 +126,17 @@ export const CRASHED = "The handler was reset during each call, maybe for lack o
  * Suppose that a record of another log crashes the isolate. This log's calls are lost with it, until jitter
  * has moved their retries apart. So a crash gets at least this many retries, whatever `maxRetries` says.
  */
-const crashRetriesMin = 10;
+const CRASH_RETRIES_MIN = 10;
 
 /** The last invocation may have been lost. `invocation` is the one that would repeat it. */
 export function afterLostCall(before: Cursor, invocation: Invocation, context: ResultContext): Cursor {
   const lostCalls = before.lostCalls + 1;
-  if (lostCalls < lostCallsSuspect) return { ...before, lostCalls };
+  if (lostCalls < LOST_CALLS_SUSPECT) return { ...before, lostCalls };
   const suspect = { ...before, lostCalls, singlyUntil: Math.max(before.singlyUntil, endOf(invocation)) };
   if (lostCalls < LOST_CALLS_MAX) return suspect;
   const failure = { error: CRASHED, cause: "record", delayMs: null } as const;
   const result = { kind: "handled", next: before.position, outputs: [], skipped: [], failure } as const;
-  const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, crashRetriesMin) };
+  const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, CRASH_RETRIES_MIN) };
   const cursor = afterInvocation(suspect, invocation, result, { ...context, handler });
   return cursor.position === before.position ? { ...cursor, lostCalls } : cursor;
 }
@@ -174,7 +174,7 @@ function letterOf(invocation: Invocation, seq: number, error: string, failedAt: 
 }
 
 /** More than the outputs of any invocation. */
-const epochsPerOutbox = 1_024;
+const EPOCHS_PER_OUTBOX = 1_024;
 
 /**
  * Each output is an epoch of its own, of a producer that stands for the handler and the source log. No client
@@ -189,7 +189,7 @@ function outboxOf(outputs: readonly Output[], letters: Outbox["letters"], contex
     index,
     decidedAt: now,
     producer: `handler ${handler.name} ${source}`,
-    outputs: outputs.map((output, at) => ({ ...output, epoch: index * epochsPerOutbox + at })),
+    outputs: outputs.map((output, at) => ({ ...output, epoch: index * EPOCHS_PER_OUTBOX + at })),
     letters,
     retry: null,
   } satisfies Outbox;

@@ -7,7 +7,7 @@ import { pack, unpack } from "../log/packed.ts";
 import type { Batch } from "../log/types.ts";
 
 /** The form of a handler's name. */
-export const HANDLER_NAME = /^[A-Za-z0-9][\w.-]{0,63}$/;
+export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
 
 /** What holds for all logs of a handler. Operators change it, in each shard. */
 export interface Control {

@@ -96,9 +96,9 @@ interface SegmentName extends Pick<Segment, "slot" | "term" | "from" | "until"> 
 }
 
 /** Enough digits for every safe integer, so that names sort by log and by record. */
-const digits = 16;
+const DIGITS = 16;
 
-const padded = (value: number): string => String(value).padStart(digits, "0");
+const padded = (value: number): string => String(value).padStart(DIGITS, "0");
 
 /** The prefix of the names of a slot's segments. Names sort by slot, so a range of slots is a range of names. */
 export const folderOfSlot = (slot: number): string => `${slot.toString(16).padStart(4, "0")}/`;

@@ -1,17 +1,17 @@
 const utf8 = new TextEncoder();
 
 /** Up to this many bytes, a loop copies faster than a call. */
-const loopBytesMax = 12;
+const LOOP_BYTES_MAX = 12;
 
 /** The same for a part of an array, in a loop over words. There a call needs a new object for the part. */
-const wordLoopBytesMax = 256;
+const WORD_LOOP_BYTES_MAX = 256;
 
 /** A view on the same memory. */
 export const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const base64Digits = utf8.encode("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
-const padding = 0x3d;
+const PADDING = 0x3d;
 
 const samples: object[] = [];
 
@@ -50,9 +50,10 @@ export class ByteWriter {
   bytes(source: Uint8Array, start = 0, end = source.length): void {
     const size = end - start;
     const at = this.#take(size);
-    if (size <= loopBytesMax) for (let i = 0; i < size; i += 1) this.#bytes[at + i] = source[start + i] ?? 0;
+    if (size <= LOOP_BYTES_MAX)
+      for (let i = 0; i < size; i += 1) this.#bytes[at + i] = source[start + i] ?? 0;
     else if (size === source.length) this.#bytes.set(source, at);
-    else if (size > wordLoopBytesMax) this.#bytes.set(source.subarray(start, end), at);
+    else if (size > WORD_LOOP_BYTES_MAX) this.#bytes.set(source.subarray(start, end), at);
     else this.#copyWords(source, start, size, at);
   }
 
@@ -82,7 +83,7 @@ export class ByteWriter {
         at += 1;
       }
     }
-    if (rest > 0) this.#bytes.fill(padding, at - 3 + rest, at);
+    if (rest > 0) this.#bytes.fill(PADDING, at - 3 + rest, at);
   }
 
   /** Writes a number, 0 or more, in decimal digits. */

@@ -12,7 +12,7 @@ import {
   trimmed,
 } from "./decision.ts";
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
-import type { Altered, Appended, Outcome, Refusal } from "./outcome.ts";
+import type { Altered, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
 import { isSame } from "./settings.ts";
 import { type Scope, slotToStore } from "./slot.ts";
@@ -99,7 +99,7 @@ function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const plain: AppendEntry = { kind: "append", ...entryBase(subject), count, records, producer };
   const isPlain = writerSeq === null && !closes;
   const entry = isPlain ? plain : { ...alteration(subject, change), batch: { count, records }, producer };
-  const outcome = (index: Index, term: Term): Appended =>
+  const outcome = (index: Index, term: Term): AppendOutcome =>
     appended(plain, index, term, producer?.seq ?? null, closes);
   return propose(entry, outcome);
 }
@@ -110,7 +110,7 @@ function appended(
   term: Term,
   producerSeq: number | null,
   closed: boolean,
-): Appended {
+): AppendOutcome {
   const end = toSeq(start + count);
   return {
     kind: "appended",
@@ -267,7 +267,7 @@ function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Alt
 }
 
 /** The most bytes of a coalesced append. It stays small, because a reader gets whole batches. */
-const coalescedBytesMax = 65_536;
+const COALESCED_BYTES_MAX = 65_536;
 
 /** The options that keep an append from being coalesced with others. They include every new option, unless it is excluded here. */
 const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
@@ -295,7 +295,7 @@ export function groupsOf<T extends OfAppend>(appends: readonly T[]): readonly Gr
     const open = newest.get(name);
     const isOfType = open?.group[0]?.command.contentType === contentType;
     const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
-    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= coalescedBytesMax) {
+    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= COALESCED_BYTES_MAX) {
       open.group.push(append);
       open.count = countSum;
       open.bytes = bytesSum;

@@ -9,7 +9,7 @@ import {
   encodeConsumer,
   isInForce,
 } from "./metadata.ts";
-import type { Consumer, Lease, Refusal } from "./outcome.ts";
+import type { ConsumerOffset, Lease, Refusal } from "./outcome.ts";
 import { aliasOf } from "./slot.ts";
 import {
   type AppSnapshotCommand,
@@ -111,13 +111,13 @@ export function consumerChangedAt(
 }
 
 /** Whether the command asks for nothing, or releases a lease of a consumer that does not exist. */
-function changesNothing({ position, leaseMs }: ConsumerCommand, consumer: Consumer | null): boolean {
+function changesNothing({ position, leaseMs }: ConsumerCommand, consumer: ConsumerOffset | null): boolean {
   return position === null && (leaseMs === null || (leaseMs === 0 && consumer === null));
 }
 
 function consumerRefusal(
   { position, expectedVersion, holder, leaseMs }: ConsumerCommand,
-  consumer: Consumer | null,
+  consumer: ConsumerOffset | null,
   { tail, now }: Subject,
 ): Refusal | null {
   const lease = leaseAt(consumer, now);
@@ -132,14 +132,14 @@ function consumerRefusal(
 }
 
 /** The lease in force at `now`. */
-function leaseAt(consumer: Consumer | null, now: number): Lease | null {
+function leaseAt(consumer: ConsumerOffset | null, now: number): Lease | null {
   const lease = consumer?.lease ?? null;
   return lease !== null && isInForce(lease, now) ? lease : null;
 }
 
 function nextLease(
   { holder, leaseMs }: ConsumerCommand,
-  consumer: Consumer | null,
+  consumer: ConsumerOffset | null,
   now: number,
 ): Lease | null {
   if (leaseMs === null) return leaseAt(consumer, now);

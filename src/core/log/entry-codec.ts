@@ -3,19 +3,19 @@ import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
   CodecError,
-  fromEntry,
   listOf,
   nullable,
   pack,
+  packEntry,
   toBoolean,
   toBytes,
-  toEntry,
   toNatural,
   toPosition,
   toRaftIndex,
   toText,
   tuple,
   unpack,
+  unpackEntry,
 } from "./packed.ts";
 import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
 import type { Batch, Block, LogEntry, Segment } from "./types.ts";
@@ -125,10 +125,10 @@ export function batchOf(entry: LogEntry): Batch | null {
 }
 
 /** The bytes of a block of a segment: entries with batches. */
-export const encodeBlock = (entries: readonly Entry[]): Uint8Array => pack(entries.map(fromEntry));
+export const encodeBlock = (entries: readonly Entry[]): Uint8Array => pack(entries.map(packEntry));
 
 /** The entries of an intact block. Their data are views on `bytes`. Throws `CodecError`. */
-export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(toEntry);
+export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(unpackEntry);
 
 /** Whether these are the bytes that a segment's entry names. */
 export function isIntactBlock(bytes: Uint8Array, { length, checksum }: Block): boolean {

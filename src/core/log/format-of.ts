@@ -1,14 +1,14 @@
-import { firstFormat } from "../raft/format.ts";
+import { FIRST_FORMAT } from "../raft/format.ts";
 import type { LogEntry } from "./types.ts";
 
 /** The format that introduced each kind of entry. A new kind needs a new format. */
 const formats: Readonly<Record<LogEntry["kind"], number>> = {
-  create: firstFormat,
-  append: firstFormat,
-  delete: firstFormat,
-  alter: firstFormat,
-  metadata: firstFormat,
-  archive: firstFormat,
+  create: FIRST_FORMAT,
+  append: FIRST_FORMAT,
+  delete: FIRST_FORMAT,
+  alter: FIRST_FORMAT,
+  metadata: FIRST_FORMAT,
+  archive: FIRST_FORMAT,
 };
 
 /**

@@ -1,14 +1,14 @@
 import { TENANTS_LOG } from "./limits.ts";
-import type { Consumer, Lease } from "./outcome.ts";
+import type { ConsumerOffset, Lease } from "./outcome.ts";
 import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
 import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 
 /** The part of a consumer that its metadata entry holds. That entry's version is the consumer's. */
-type StoredConsumer = Omit<Consumer, "version">;
+type StoredConsumer = Omit<ConsumerOffset, "version">;
 
 /** A new leader's clock may be behind by a tenth of the lease. */
-const clockTolerance = 1.1;
+const CLOCK_TOLERANCE = 1.1;
 
 /**
  * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, the leader that gave the
@@ -16,7 +16,7 @@ const clockTolerance = 1.1;
  * asked for.
  */
 export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
-  now < until && until - now <= ms * clockTolerance;
+  now < until && until - now <= ms * CLOCK_TOLERANCE;
 
 /** The prefix of the keys of a log's consumers. */
 export const CONSUMER_PREFIX = "c:";
@@ -31,7 +31,7 @@ const consumerCodec = tuple<StoredConsumer>({
 export const encodeConsumer = (consumer: StoredConsumer): Uint8Array => pack(consumerCodec.write(consumer));
 
 /** The consumer that a metadata entry holds. Throws `CodecError`. */
-export function consumerIn({ value, version }: MetadataEntry): Consumer {
+export function consumerIn({ value, version }: MetadataEntry): ConsumerOffset {
   return { ...decodeConsumer(value), version };
 }
 
@@ -60,7 +60,7 @@ export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | nu
 }
 
 /** What a tenant may use. Null: no such limit. */
-export interface Limits {
+export interface TenantLimits {
   /** Counts batches, not records. The appends of a whole second may come at once. */
   readonly appendsPerSecond: number | null;
   /** See `Usage`. */
@@ -68,12 +68,13 @@ export interface Limits {
   readonly logs: number | null;
 }
 
-export const noLimits: Limits = { appendsPerSecond: null, bytes: null, logs: null };
+export const noLimits: TenantLimits = { appendsPerSecond: null, bytes: null, logs: null };
 
-export const hasLimits = (limits: Limits): boolean => Object.values(limits).some((limit) => limit !== null);
+export const hasLimits = (limits: TenantLimits): boolean =>
+  Object.values(limits).some((limit) => limit !== null);
 
 /** Limits for everything whose name begins with a prefix. */
-export interface Quota extends Limits {
+export interface Quota extends TenantLimits {
   readonly prefix: string;
 }
 
@@ -100,17 +101,17 @@ export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogV
 }
 
 const bound = nullable(toNatural);
-const limitsCodec = tuple<Limits>({
+const limitsCodec = tuple<TenantLimits>({
   appendsPerSecond: bound,
   bytes: bound,
   logs: bound,
 });
 
 /** Limits as the value of a metadata entry. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
-export const encodeLimits = (limits: Limits): Uint8Array => pack(limitsCodec.write(limits));
+export const encodeLimits = (limits: TenantLimits): Uint8Array => pack(limitsCodec.write(limits));
 
 /** Decodes what `encodeLimits` gave. Throws `CodecError`. */
-export const decodeLimits = (value: Uint8Array): Limits => limitsCodec.read(unpack(value));
+export const decodeLimits = (value: Uint8Array): TenantLimits => limitsCodec.read(unpack(value));
 
 /** The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of `acme/`. */
 export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {

@@ -4,11 +4,11 @@ import type { Command, LogState, Seq } from "./types.ts";
 /** The outcome of a command. Positions are record sequence numbers. `end` and `tail` are exclusive. */
 export type Outcome =
   | Created
-  | Appended
+  | AppendOutcome
   | Altered
   | { readonly kind: "deleted" }
   /** Null: there is no such consumer, and there was nothing to do. */
-  | { readonly kind: "consumer"; readonly consumer: Consumer | null }
+  | { readonly kind: "consumer"; readonly consumer: ConsumerOffset | null }
   /** `version` is the version to expect in the next write; 0 if there is no value any more. */
   | { readonly kind: "metadata-set"; readonly version: number }
   /** `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was there. */
@@ -55,7 +55,7 @@ export interface Created {
   readonly state: LogState;
 }
 
-export interface Appended {
+export interface AppendOutcome {
   readonly kind: "appended";
   readonly start: Seq;
   readonly end: Seq;
@@ -85,7 +85,7 @@ export interface Altered {
 }
 
 /** A durable position in a log. */
-export interface Consumer {
+export interface ConsumerOffset {
   readonly position: Seq;
   /** Changes with each write. Also a fencing token for the holder of the lease. */
   readonly version: number;

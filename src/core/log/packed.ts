@@ -1,5 +1,5 @@
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { firstFormat, newestFormat } from "../raft/format.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { entryKinds } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { type Seq, toSeq } from "./types.ts";
@@ -8,12 +8,12 @@ const encoder = new Encoder();
 const decoder = new Decoder();
 
 /** Encodes the format and `fields` as MessagePack, in a buffer of its own. A reader refuses a format that it does not know. */
-export function pack(fields: readonly unknown[], format = firstFormat): Uint8Array {
+export function pack(fields: readonly unknown[], format = FIRST_FORMAT): Uint8Array {
   return encoder.encode([format, ...fields]);
 }
 
 /** As `pack`, without the copy. The next encoding overwrites the bytes, so use them at once. */
-export const packShared: typeof pack = (fields, format = firstFormat) =>
+export const packShared: typeof pack = (fields, format = FIRST_FORMAT) =>
   encoder.encodeSharedRef([format, ...fields]);
 
 /** Encodes one text as `pack` would. */
@@ -24,7 +24,7 @@ export function unpack(bytes: Uint8Array): readonly unknown[] {
   const decoded = decode(bytes);
   if (!Array.isArray(decoded)) throw new CodecError("not a packed array");
   const format: unknown = decoded.shift();
-  if (toNatural(format) > newestFormat) throw new CodecError(`format ${String(format)} is not known`);
+  if (toNatural(format) > NEWEST_FORMAT) throw new CodecError(`format ${String(format)} is not known`);
   return decoded;
 }
 
@@ -120,12 +120,12 @@ export class CodecError extends Error {
 }
 
 /** An entry as a list. Backups and segments use this form too. */
-export function fromEntry({ index, term, kind, checksum, data }: Entry): readonly unknown[] {
+export function packEntry({ index, term, kind, checksum, data }: Entry): readonly unknown[] {
   return [index, term, entryKinds.indexOf(kind), checksum, data];
 }
 
-/** Decodes what `fromEntry` gave. Throws `CodecError`. */
-export function toEntry(packed: unknown): Entry {
+/** Decodes what `packEntry` gave. Throws `CodecError`. */
+export function unpackEntry(packed: unknown): Entry {
   const [index, term, tag, checksum, data] = toList(packed);
   const kind = entryKinds[toNatural(tag)];
   if (kind === undefined) throw new CodecError("an entry's kind is not known");

@@ -1,9 +1,9 @@
-import { firstFormat, newestFormat } from "../raft/format.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { ByteWriter, concat, keepShape, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
 import type { Batch } from "./types.ts";
 
-export interface LogRecord {
+export interface RawRecord {
   readonly format: RecordFormat;
   readonly headers: RecordHeaders;
   /** A text in UTF-8, a JSON value in UTF-8 exactly as it was written, or the bytes of a binary record. */
@@ -22,7 +22,7 @@ export type RecordHeaders = readonly (readonly [name: string, value: string])[];
 const utf8 = new TextEncoder();
 
 /** Encodes a batch, as it is replicated and stored. */
-export function encodeRecords(records: readonly LogRecord[]): Uint8Array {
+export function encodeRecords(records: readonly RawRecord[]): Uint8Array {
   const batch = new BatchWriter(
     records.length,
     records.reduce((sum, { value }) => sum + value.length, 0),
@@ -32,8 +32,8 @@ export function encodeRecords(records: readonly LogRecord[]): Uint8Array {
 }
 
 /** The batch that `encodeRecords` encoded. Values are views on `bytes`. Throws `CodecError`. */
-export function decodeRecords(bytes: Uint8Array): LogRecord[] {
-  const records: LogRecord[] = [];
+export function decodeRecords(bytes: Uint8Array): RawRecord[] {
+  const records: RawRecord[] = [];
   const batch = new BatchReader(bytes);
   while (batch.next()) {
     records.push({ format: batch.format, headers: batch.headers(), value: batch.value() });
@@ -65,15 +65,15 @@ export function sliceBatch(batch: Uint8Array, from: number, until: number): Batc
 }
 
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */
-export function recordBytes({ headers, value }: LogRecord): number {
+export function recordBytes({ headers, value }: RawRecord): number {
   return headers.flat().reduce((sum, text) => sum + utf8.encode(text).length, value.length);
 }
 
 /** Room for the head of a batch: the tag of an array, its length in four bytes, and the format. */
-const headBytes = 6;
+const HEAD_BYTES = 6;
 
 /** The most bytes that a record without headers needs in addition to its value. */
-const framingBytes = 7;
+const FRAMING_BYTES = 7;
 
 /**
  * Writes a batch as it is replicated and stored: byte for byte what `pack` gives for `[format, value, name, value, …]` of
@@ -85,8 +85,8 @@ export class BatchWriter {
 
   /** `count` and `bytes`: about how many records there will be, and how long their values are together. */
   constructor(count: number, bytes: number) {
-    this.#out = new ByteWriter(headBytes + count * framingBytes + bytes);
-    this.#out.skip(headBytes);
+    this.#out = new ByteWriter(HEAD_BYTES + count * FRAMING_BYTES + bytes);
+    this.#out.skip(HEAD_BYTES);
   }
 
   get count(): number {
@@ -119,7 +119,7 @@ export class BatchWriter {
   /** The number of records comes first but is known last. So the head is written last, directly before the records. */
   finish(): Batch {
     const head = headOf(this.#count);
-    const start = headBytes - head.length;
+    const start = HEAD_BYTES - head.length;
     const bytes = this.#out.finish();
     bytes.set(head, start);
     return { count: this.#count, records: bytes.subarray(start) };
@@ -127,9 +127,9 @@ export class BatchWriter {
 }
 
 function headOf(count: number): Uint8Array {
-  const out = new ByteWriter(headBytes);
+  const out = new ByteWriter(HEAD_BYTES);
   writeArray(out, 1 + count);
-  out.number(firstFormat, 1);
+  out.number(FIRST_FORMAT, 1);
   return out.finish();
 }
 
@@ -174,7 +174,7 @@ export class BatchReader {
     this.view = viewOf(bytes);
     this.#left = this.#array() - 1;
     const version = this.#byte();
-    if (version > newestFormat) throw new CodecError(`format ${version} is not known`);
+    if (version > NEWEST_FORMAT) throw new CodecError(`format ${version} is not known`);
   }
 
   /** How many records are to come. */

@@ -37,7 +37,7 @@ function mixed(crc: number): number {
 export const shardCounts = [1, 2, 4, 8, 16] as const;
 
 /** The most shards of a cluster. */
-export const shardsMax = 16;
+export const SHARDS_MAX = 16;
 
 /** The slots from `from` up to, but without, `until`. */
 export interface Slots {

@@ -12,7 +12,7 @@ import type { MetadataEntry } from "./view.ts";
  * - `cleared`: this shard has deleted the logs of the other one. Each of the two shards writes this step for itself.
  * - `cancelled`: in place of `split`. The old shard keeps the slots, and the new shard's name is not used again.
  */
-export type Step = "planned" | "split" | "released" | "cleared" | "cancelled";
+export type SplitStep = "planned" | "split" | "released" | "cleared" | "cancelled";
 
 /** What a Worker must know of a split, to find the new shard. */
 export interface SplitPoint {
@@ -29,7 +29,7 @@ export interface Split extends SplitPoint {
   /** The first leader of the new shard. Null before the step `split`. */
   readonly leader: NodeId | null;
   /** The index of each step. `NEVER`: the log does not have it. */
-  readonly steps: Readonly<Record<Step, Index>>;
+  readonly steps: Readonly<Record<SplitStep, Index>>;
   /** The time of its last step, ms since the epoch. */
   readonly timestamp: number;
 }
@@ -41,7 +41,7 @@ export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 export const STEP_PREFIX = "g#";
 
 /** The key of a step's metadata entry. */
-export const stepKey = (at: number, step: Step): string => `${STEP_PREFIX}${at}:${step}`;
+export const stepKey = (at: number, step: SplitStep): string => `${STEP_PREFIX}${at}:${step}`;
 
 /** The value of the step `planned`. */
 export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters">): Uint8Array =>

@@ -34,17 +34,17 @@ export function plainState(start: Seq, createdAt: number): LogState {
  * Renewing a log after a read needs a write. So a read renews it only after this share of its time to live has passed.
  * `isExpired` adds the same share, so that a log never ends too early.
  */
-const renewalShare = 0.1;
+const RENEWAL_SHARE = 0.1;
 
 /** Whether a read at `now` must renew the log. */
 export function isRenewalDue({ ttlS }: Settings, { timestamp }: Tail, now: number): boolean {
-  return ttlS !== null && now - timestamp > ttlS * 1_000 * renewalShare;
+  return ttlS !== null && now - timestamp > ttlS * 1_000 * RENEWAL_SHARE;
 }
 
 /** Whether a log's time is over. */
 export function isExpired({ ttlS, expiresAt }: Settings, { timestamp }: Tail, now: number): boolean {
   if (expiresAt !== null && now >= expiresAt) return true;
-  return ttlS !== null && now - timestamp >= ttlS * 1_000 * (1 + renewalShare);
+  return ttlS !== null && now - timestamp >= ttlS * 1_000 * (1 + RENEWAL_SHARE);
 }
 
 /** Whether the newest incarnation of a name is over: it was deleted, or its time is over. */

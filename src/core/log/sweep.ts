@@ -15,12 +15,12 @@ export function sweep(subject: Subject): LogEntry | null {
 }
 
 /** How long a log must be quiet before a sweep trims it only for its forgotten producers, ms. */
-const quietMs = 3_600_000;
+const QUIET_MS = 3_600_000;
 
 /** See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log ends if it is not used. */
 function trimOfProducers(subject: Subject): LogEntry | null {
   const { earliest, ttlS } = subject.incarnation.state;
-  const isDue = ttlS === null && subject.now - subject.tail.timestamp > quietMs;
+  const isDue = ttlS === null && subject.now - subject.tail.timestamp > QUIET_MS;
   return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 

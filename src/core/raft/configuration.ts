@@ -1,4 +1,4 @@
-import { firstFormat, newestFormat } from "./format.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "./format.ts";
 import { type Fault, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /**
@@ -44,7 +44,7 @@ export function initialConfiguration(regions: readonly string[]): Configuration 
     leaving: [],
     regions: Object.fromEntries(regions.map((region, at) => [at + 1, region])),
     nextId: regions.length + 1,
-    format: firstFormat,
+    format: FIRST_FORMAT,
   };
 }
 
@@ -82,9 +82,9 @@ export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length
 
 /** Throws if the log may have entries that this version can't read. Then the node must not touch them or take part. */
 export function assertReadable({ format }: Configuration): void {
-  if (format <= newestFormat) return;
+  if (format <= NEWEST_FORMAT) return;
   throw new Error(
-    `the shard uses format ${format}, and this version knows none after ${newestFormat}: deploy a newer version again`,
+    `the shard uses format ${format}, and this version knows none after ${NEWEST_FORMAT}: deploy a newer version again`,
   );
 }
 

@@ -10,7 +10,7 @@
  */
 
 /** The format that every version understands, and that a shard begins with. */
-export const firstFormat = 1;
+export const FIRST_FORMAT = 1;
 
 /** The newest format that this version understands. A release adds at most one. */
-export const newestFormat = 1;
+export const NEWEST_FORMAT = 1;

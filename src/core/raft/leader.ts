@@ -10,7 +10,7 @@ import {
 import { noReads } from "./reads.ts";
 import {
   addProposal,
-  append,
+  appendToLog,
   type CatchUp,
   type Leader,
   noProposals,
@@ -31,7 +31,7 @@ export function becomeLeader(state: State, now: number): void {
 /** Appends a new entry of the current term to this node's log. */
 export function appendEntry(state: State, kind: EntryKind, data: Uint8Array): Index {
   const index = toIndex(state.lastIndex + 1);
-  append(state, [createEntry(index, state.currentTerm, kind, data)]);
+  appendToLog(state, [createEntry(index, state.currentTerm, kind, data)]);
   return index;
 }
 
@@ -39,7 +39,7 @@ export function appendNoop(state: State): void {
   appendEntry(state, "noop", new Uint8Array(0));
 }
 
-export function appendCommand(state: State, leader: Leader, data: Uint8Array): Index {
+export function appendProposal(state: State, leader: Leader, data: Uint8Array): Index {
   const index = appendEntry(state, "command", data);
   addProposal(leader.proposals, index, data.byteLength);
   return index;

@@ -13,7 +13,7 @@ import { becomeFollower, type Leader, type State } from "./state.ts";
 import type { Index, NodeId } from "./types.ts";
 
 /** One change of the members. All of it takes effect at once, when the added nodes have caught up. */
-export interface MembersChange {
+export interface ConfigurationChange {
   /** The nodes to add. Their numbers must never have been used. */
   readonly add: readonly { readonly id: NodeId; readonly region: string }[];
   readonly remove: readonly NodeId[];
@@ -44,7 +44,7 @@ export type ChangeRefusal =
 export function nextConfiguration(
   state: State,
   leader: Leader,
-  change: MembersChange,
+  change: ConfigurationChange,
   now: number,
 ): Configuration | ChangeRefusal {
   const { configuration, configurationIndex, commitIndex } = state;
@@ -97,7 +97,7 @@ function isAlive(
 
 function refusalOf(
   { voters, learners, nextId }: Configuration,
-  { add, remove }: MembersChange,
+  { add, remove }: ConfigurationChange,
 ): ChangeRefusal | null {
   if (!remove.every((id) => voters.includes(id) || learners.includes(id))) return "no-such-member";
   const ids = add.map(({ id }) => id);
@@ -108,7 +108,7 @@ function refusalOf(
 }
 
 /** Added nodes first become learners. If nodes are only removed, the joint configuration comes at once. */
-function changed(before: Configuration, { add, remove, replacement }: MembersChange): Configuration {
+function changed(before: Configuration, { add, remove, replacement }: ConfigurationChange): Configuration {
   if (before.learners.length > 0) return withoutLearners(before, remove);
   const staying = before.voters.filter((id) => !remove.includes(id));
   if (add.length === 0) return jointOf(before, staying);

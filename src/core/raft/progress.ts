@@ -1,5 +1,5 @@
 import type { Configuration } from "./configuration.ts";
-import { firstFormat } from "./format.ts";
+import { FIRST_FORMAT } from "./format.ts";
 import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
@@ -43,7 +43,7 @@ export interface Progress {
   hasReaders: boolean;
   /** The size of the peer's storage according to its last answer, bytes; 0: not known. */
   storageBytes: number;
-  /** The newest format of entries that the peer understands; `firstFormat` until it has answered. */
+  /** The newest format of entries that the peer understands; `FIRST_FORMAT` until it has answered. */
   format: number;
   /** When the peer last answered, or when the leader began to wait for it (at its election, or on waking), ms. */
   ackedAt: number;
@@ -77,7 +77,7 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     asleepRound: 0,
     hasReaders: false,
     storageBytes: 0,
-    format: firstFormat,
+    format: FIRST_FORMAT,
     ackedAt: now,
     answeredAt: Number.NEGATIVE_INFINITY,
     heardAt: now,

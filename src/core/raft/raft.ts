@@ -2,12 +2,12 @@ import { onOwnLogDurable, onUnreachable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
 import { campaign, canLead, hasLiveLeader, onOwnVoteDurable } from "./election.ts";
 import { committableAt, delegateCommit } from "./follower-commit.ts";
-import { firstFormat } from "./format.ts";
-import { appendCommand, appendNoop, quorumHeardAt } from "./leader.ts";
+import { FIRST_FORMAT } from "./format.ts";
+import { appendNoop, appendProposal, quorumHeardAt } from "./leader.ts";
 import {
   appendConfiguration,
   type ChangeRefusal,
-  type MembersChange,
+  type ConfigurationChange,
   nextConfiguration,
   raiseFormat,
 } from "./membership.ts";
@@ -68,7 +68,7 @@ export class Raft {
   }
 
   /** The leader appends `data` to its log. The entry may never be committed. After a refusal, nothing has happened. */
-  propose(data: Uint8Array, format = firstFormat): Proposed | NotTaken {
+  propose(data: Uint8Array, format = FIRST_FORMAT): Proposed | NotTaken {
     const state = this.#state;
     this.#expectTaken();
     this.#expectAwake();
@@ -76,7 +76,7 @@ export class Raft {
     if (!hasRoom(state.role.proposals, data.byteLength, state.options.uncommittedBytesMax)) return "busy";
     if (format > state.configuration.format && !raiseFormat(state, state.role, format))
       return "upgrade-in-progress";
-    const index = appendCommand(state, state.role, data);
+    const index = appendProposal(state, state.role, data);
     return { index, term: state.currentTerm };
   }
 
@@ -131,7 +131,7 @@ export class Raft {
    * joint configuration brings the whole change into force. Last, the joint configuration is replaced by the new one
    * (paper §6, thesis §4.3).
    */
-  changeMembers(change: MembersChange, now: number): Proposed | "not-leader" | ChangeRefusal {
+  changeMembers(change: ConfigurationChange, now: number): Proposed | "not-leader" | ChangeRefusal {
     const state = this.#state;
     this.#expectTaken();
     this.#expectAwake();

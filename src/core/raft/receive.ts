@@ -11,7 +11,7 @@ import {
   traceVote,
 } from "./election.ts";
 import { onLeaderDurable } from "./follower-commit.ts";
-import { newestFormat } from "./format.ts";
+import { NEWEST_FORMAT } from "./format.ts";
 import {
   type AppendEntries,
   chunkChecksum,
@@ -24,7 +24,7 @@ import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
 import { onInstallSnapshot } from "./snapshot.ts";
 import {
   adoptConfiguration,
-  append,
+  appendToLog,
   becomeFollower,
   committedConfiguration,
   lastIndexWithTermAtMost,
@@ -251,7 +251,7 @@ function onAppendEntries(state: State, message: AppendEntries): void {
     asleep: state.sleepState !== null,
     hasReaders: state.hasReaders,
     storageBytes: state.storageBytes,
-    format: newestFormat,
+    format: NEWEST_FORMAT,
   });
 }
 
@@ -263,7 +263,7 @@ function take(state: State, entries: readonly Entry[]): void {
   const first = entries[firstNew];
   if (first === undefined) return;
   if (first.index <= state.lastIndex) truncateFrom(state, first.index);
-  append(state, entries.slice(firstNew));
+  appendToLog(state, entries.slice(firstNew));
 }
 
 function truncateFrom(state: State, index: Index): void {

@@ -7,7 +7,7 @@ import { type Leader, type State, termAt } from "./state.ts";
 import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The most entries in one message. If a peer lacks a million entries, each round must not read them all. */
-const entriesMax = 1_024;
+const ENTRIES_MAX = 1_024;
 
 /**
  * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If any heartbeat is
@@ -23,7 +23,7 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   openRound(leader.reads, heartbeatDue);
   for (const [peer, progress] of leader.peers) {
     stayBehindSnapshot(state, progress);
-    if (progress.mode === "snapshot") sendChunk(state, peer, progress, entriesMax);
+    if (progress.mode === "snapshot") sendChunk(state, peer, progress, ENTRIES_MAX);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isQuestion = progress.mode === "probe" && !progress.paused;
@@ -76,7 +76,7 @@ function progressAfter(progress: Progress, sentEntries: number): void {
 
 function nextEntries(state: State, { nextIndex }: Progress): readonly Entry[] {
   if (nextIndex > state.lastIndex) return [];
-  const to = toIndex(Math.min(state.lastIndex, nextIndex + entriesMax - 1));
+  const to = toIndex(Math.min(state.lastIndex, nextIndex + ENTRIES_MAX - 1));
   const entries = state.log.entries(nextIndex, to, state.options.appendBytesMax);
   invariant(entries[0]?.index === nextIndex, `the log has no entry ${nextIndex}`);
   return entries;

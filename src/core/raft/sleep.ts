@@ -9,10 +9,10 @@ import { invariant, type NodeId, type SleepState, toIndex } from "./types.ts";
  * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no leader asks for votes
  * every one or two timeouts.
  */
-const absentAfterTimeouts = 5;
+const ABSENT_AFTER_TIMEOUTS = 5;
 
 /** A sleeping leader probes its absent peers once in this many election timeouts. */
-const probeEveryTimeouts = 30;
+const PROBE_EVERY_TIMEOUTS = 30;
 
 const presentPeers = ({ peers }: Leader): readonly Progress[] =>
   Array.from(peers.values()).filter(({ isAbsent }) => !isAbsent);
@@ -76,7 +76,7 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
   if (sleepAfterMs === 0 || leader.transfer !== null) return false;
   const gone = presentPeers(leader).filter(
-    ({ heardAt }) => now - heardAt >= absentAfterTimeouts * electionTimeoutMs,
+    ({ heardAt }) => now - heardAt >= ABSENT_AFTER_TIMEOUTS * electionTimeoutMs,
   );
   if (gone.length === 0 || now - quorumHeardAt(state, leader, now) >= electionTimeoutMs) return false;
   for (const progress of gone) {
@@ -104,7 +104,7 @@ export function markPresent(state: State, leader: Leader, peer: NodeId, now: num
  */
 export function probesAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
-  return absent === undefined ? null : absent.sentAt + probeEveryTimeouts * options.electionTimeoutMs;
+  return absent === undefined ? null : absent.sentAt + PROBE_EVERY_TIMEOUTS * options.electionTimeoutMs;
 }
 
 /** When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never. */

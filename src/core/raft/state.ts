@@ -239,7 +239,7 @@ export const hasHalfSnapshot = ({ lastIndex, snapshot }: State): boolean =>
   lastIndex < snapshot.readableIndex;
 
 /** Adds entries to the end of the log; a configuration among them is in force at once. */
-export function append(state: State, entries: readonly Entry[]): void {
+export function appendToLog(state: State, entries: readonly Entry[]): void {
   for (const entry of entries) {
     invariant(entry.index === state.lastIndex + 1, `entry ${entry.index} does not follow ${state.lastIndex}`);
     invariant(entry.term >= state.lastTerm, `entry ${entry.index} has an older term than its predecessor`);

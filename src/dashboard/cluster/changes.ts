@@ -1,7 +1,7 @@
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
 import type { Polled } from "../hooks.ts";
 
-const minuteMs = 60_000;
+const MINUTE_MS = 60_000;
 
 /** When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll adds at most one. */
 export function withElections(
@@ -9,7 +9,7 @@ export function withElections(
   before: Polled<{ readonly term: number }>,
   now: Polled<{ readonly term: number }>,
 ): readonly number[] {
-  const recent = times.filter((at) => at > now.at - minuteMs);
+  const recent = times.filter((at) => at > now.at - MINUTE_MS);
   return now.value.term > before.value.term ? [...recent, now.at] : recent;
 }
 

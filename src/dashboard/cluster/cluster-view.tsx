@@ -1,13 +1,13 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
 import { replacementText, shardFacts } from "../../client/wording/health.ts";
-import { nodeTimeoutMs, ShardChoice, tones, useClusterState, withCode } from "../cluster-state.tsx";
-import { historyHook, type Polled, type Query, useQuery } from "../hooks.ts";
+import { NODE_TIMEOUT_MS, ShardChoice, tones, useClusterState, withCode } from "../cluster-state.tsx";
+import { historyHook, type Polled, type QueryState, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { useSession } from "../session.ts";
-import { type Column, clockOf, Fact, Failure, Table, Time } from "../widgets.tsx";
+import { type Column, clockOf, ErrorNotice, Fact, Table, Time } from "../widgets.tsx";
 import { changesBetween } from "./changes.ts";
 import { AddMember } from "./member-actions.tsx";
-import { Members, withRates } from "./members.tsx";
+import { MembersTable, withRates } from "./members.tsx";
 import { SplitProgress, SplitShard } from "./splits.tsx";
 import { WorldMap } from "./world-map.tsx";
 
@@ -17,7 +17,7 @@ interface Change {
 }
 
 /** How many of the newest changes are shown. */
-const changesMax = 50;
+const CHANGES_MAX = 50;
 const useChanges = historyHook(withChanges);
 const useRates = historyHook(withRates);
 
@@ -43,7 +43,7 @@ export function ClusterView() {
         </h1>
         {whole?.shards === undefined && actions}
       </div>
-      <Failure of={error ?? chosen.error} />
+      <ErrorNotice of={error ?? chosen.error} />
       {health?.level === "well" && <p class="soft">{withCode(health.text)}</p>}
       <SplitProgress />
       {whole?.shards && (
@@ -63,7 +63,7 @@ export function ClusterView() {
             <WorldMap status={status} />
             <Changes changes={changes} status={status} />
           </div>
-          <Members status={status} rates={rates} />
+          <MembersTable status={status} rates={rates} />
         </>
       )}
     </>
@@ -71,13 +71,13 @@ export function ClusterView() {
 }
 
 /** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
-function useShardStatus(): Partial<Query<ClusterStatus | undefined>> {
+function useShardStatus(): Partial<QueryState<ClusterStatus | undefined>> {
   const { client } = useSession();
   const whole = useClusterState();
   const { shard } = whole;
   const { value, error } = useQuery(
     async (signal) =>
-      shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: nodeTimeoutMs, signal }),
+      shard === "0" ? undefined : client.cluster().status({ shard, timeoutMs: NODE_TIMEOUT_MS, signal }),
     shard,
     shard === "0" ? undefined : statusPollMs.nodes,
   );
@@ -106,7 +106,7 @@ function withChanges(
   now: Polled<ClusterStatus>,
 ): readonly Change[] {
   const fresh = changesBetween(before.value, now.value).map((text) => ({ text, at: now.at }));
-  return fresh.length === 0 ? changes : [...fresh.reverse(), ...changes].slice(0, changesMax);
+  return fresh.length === 0 ? changes : [...fresh.reverse(), ...changes].slice(0, CHANGES_MAX);
 }
 
 /** The reasons for a leadership transfer, in words. */

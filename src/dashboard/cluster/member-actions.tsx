@@ -6,7 +6,7 @@ import { count } from "../../client/wording/text.ts";
 import { regionsWithin } from "../../protocol/platform/regions.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
-import { ChangeButton, type Fields, Menu } from "../widgets.tsx";
+import { ChangeButton, type FormValues, Menu } from "../widgets.tsx";
 
 interface ChangeProps {
   readonly status: ClusterStatus;
@@ -31,7 +31,7 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
     says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is removed for good. The cluster serves meanwhile.`,
     fields: <RegionField others={others} proposed={region} />,
     isDisabled: isChanging,
-    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }], remove: [id] }),
+    run: (fields: FormValues) => change({ add: [{ region: fields.region as Region }], remove: [id] }),
   };
   const remove = {
     name: "Remove",
@@ -54,7 +54,7 @@ export function AddMember({ status }: ChangeProps) {
     says: `A new node receives the log, and counts once it has all of it. ${toleranceWith(status.members, 1)}`,
     fields: <RegionField others={status.members} />,
     isDisabled: status.configuration?.state !== "stable",
-    run: (fields: Fields) => change({ add: [{ region: fields.region as Region }] }),
+    run: (fields: FormValues) => change({ add: [{ region: fields.region as Region }] }),
   };
   return useSession().allows("admin") ? <ChangeButton change={add} onDone={refetch} /> : null;
 }

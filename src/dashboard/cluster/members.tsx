@@ -11,7 +11,7 @@ interface MembersProps {
   readonly rates: readonly Rates[];
 }
 
-export function Members({ status, rates }: MembersProps) {
+export function MembersTable({ status, rates }: MembersProps) {
   const rateMax = Math.max(1, ...rates.flatMap((rate) => [...rate.values()]));
   const rateOf = ({ id }: ClusterMember) => (
     <>
@@ -79,7 +79,7 @@ export function stateOf(member: ClusterMember): MemberState {
 type Rates = ReadonlyMap<number, number>;
 
 /** How many samples are kept: about two minutes. */
-const ratesMax = 120;
+const RATES_MAX = 120;
 
 /** Adds how fast each node wrote between two polls. */
 export function withRates(
@@ -94,7 +94,7 @@ export function withRates(
     // An election may remove entries.
     return from === undefined || to === undefined ? [] : [[id, Math.max(0, to - from) / seconds]];
   });
-  return [...rates, new Map(known)].slice(-ratesMax);
+  return [...rates, new Map(known)].slice(-RATES_MAX);
 }
 
 interface SparklineProps {
@@ -106,11 +106,11 @@ interface SparklineProps {
 
 const [width, height] = [64, 16];
 /** With fewer values than this, the left side is empty. */
-const valuesMin = 30;
+const VALUES_MIN = 30;
 
 /** A small line without labels. The number beside it gives the value. */
 function Sparkline({ values, max }: SparklineProps) {
-  const apart = width / (Math.max(valuesMin, values.length) - 1);
+  const apart = width / (Math.max(VALUES_MIN, values.length) - 1);
   const points = values.map((value, at) => {
     if (value === null) return "";
     const isFirst = (values[at - 1] ?? null) === null;

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { shardsIn } from "../../client/wording/health.ts";
-import { progressIn, splitExplanation } from "../../client/wording/splits.ts";
+import { progressIn, SPLIT_EXPLANATION } from "../../client/wording/splits.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton } from "../widgets.tsx";
@@ -12,7 +12,7 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
   const { shard, split, configuration } = status;
   const change = {
     name: "Split",
-    says: `${shard === undefined ? "The cluster's only shard" : `Shard ${shard}`} splits in two, so that it can carry more. ${splitExplanation}`,
+    says: `${shard === undefined ? "The cluster's only shard" : `Shard ${shard}`} splits in two, so that it can carry more. ${SPLIT_EXPLANATION}`,
     isFinal: true,
     isDisabled: split !== undefined || configuration?.state !== "stable",
     run: () => client.cluster().split({ shard }),

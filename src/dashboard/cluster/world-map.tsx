@@ -45,19 +45,19 @@ const land = `
   .slice(1, -1);
 
 /** Degrees between two rows, and two columns. */
-const step = 4;
-const north = 74;
-const west = -178;
+const STEP = 4;
+const NORTH = 74;
+const WEST = -178;
 
 /** The land as a path. One unit of the map is one degree. */
-const dots = land
+const DOTS = land
   .flatMap((row, y) =>
-    Array.from(row, (cell, x) => (cell === "#" ? `M${(x + 1) * step} ${(y + 1) * step}h0` : "")),
+    Array.from(row, (cell, x) => (cell === "#" ? `M${(x + 1) * STEP} ${(y + 1) * STEP}h0` : "")),
   )
   .join("");
 
 /** Nodes in one region stand side by side, this far apart. */
-const apart = 18;
+const APART = 18;
 
 /** The map: where the nodes are, which one leads, and how far the others are from it. The table has the same in words. */
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
@@ -65,16 +65,16 @@ export function WorldMap({ status: { members, leader } }: { readonly status: Clu
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
     const { longitude, latitude } = locations[member.region as Region];
     // East of `weur` there is no room: `eeur` is there.
-    const aside = before * (member.region === "weur" ? -apart : apart);
-    return { member, x: longitude - west + step + aside, y: north - latitude + step };
+    const aside = before * (member.region === "weur" ? -APART : APART);
+    return { member, x: longitude - WEST + STEP + aside, y: NORTH - latitude + STEP };
   });
   // The round trips of close neighbours would touch, so every second one stands above its node.
   const isAbove = (x: number, y: number): boolean =>
-    placed.filter((other) => Math.abs(other.y - y) < step && other.x < x).length % 2 === 1;
+    placed.filter((other) => Math.abs(other.y - y) < STEP && other.x < x).length % 2 === 1;
   const centre = placed.find(({ member }) => member.id === leader);
   return (
     <svg class="box map" viewBox="24 0 340 138" role="img" aria-label={inWords(members, leader)}>
-      <path class="land" d={dots} />
+      <path class="land" d={DOTS} />
       {centre &&
         placed
           .filter(({ member }) => member !== centre.member)

@@ -7,11 +7,11 @@ import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
 import { shownOf } from "../logs/record-item.tsx";
 import { recordHref, useSession } from "../session.ts";
-import { type Change, ChangeButton, Failure, Refresh, Time } from "../widgets.tsx";
+import { ChangeButton, type ConfirmedAction, ErrorNotice, Refresh, Time } from "../widgets.tsx";
 import { ErrorText } from "./handler-card.tsx";
 
 /** The most letters that are shown. */
-const shownMax = 100;
+const SHOWN_MAX = 100;
 
 interface DeadLettersProps {
   readonly of: HandlerSummary;
@@ -43,7 +43,7 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
         <h2 class="grow">Dead letters</h2>
         {buttonsFor()}
       </div>
-      <Failure of={query.error} />
+      <ErrorNotice of={query.error} />
       <ul class="stack">
         {query.value?.map((letter) => (
           <li key={`${letter.log} ${letter.seq} ${letter.failedAt}`} class="card stack reader">
@@ -62,9 +62,9 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
           </li>
         ))}
       </ul>
-      {deadLetters > shownMax && (
+      {deadLetters > SHOWN_MAX && (
         <p class="soft">
-          These are the first {shownMax}. <code>timberline handlers dead-letters {name}</code> lists all.
+          These are the first {SHOWN_MAX}. <code>timberline handlers dead-letters {name}</code> lists all.
         </p>
       )}
       <Refresh of={query} />
@@ -76,7 +76,7 @@ async function firstLetters(handler: Handler, signal: AbortSignal): Promise<read
   const letters: DeadLetter[] = [];
   for await (const letter of handler.deadLetters({ signal })) {
     letters.push(letter);
-    if (letters.length === shownMax) break;
+    if (letters.length === SHOWN_MAX) break;
   }
   return letters;
 }
@@ -88,13 +88,13 @@ const selectionOf = (letter?: DeadLetter): DeadLetterOptions => ({ log: letter?.
 const recordsOf = (letter?: DeadLetter): string =>
   letter ? `record ${letterRange(letter)} of ${letter.log}` : "the record of each dead letter";
 
-const retry = (handler: Handler, letter?: DeadLetter): Change => ({
+const retry = (handler: Handler, letter?: DeadLetter): ConfirmedAction => ({
   name: letter ? "Retry" : "Retry all",
   says: `The handler ${handler.name} gets ${recordsOf(letter)} once more. A success closes the letter.`,
   run: () => handler.retryDeadLetters(selectionOf(letter)),
 });
 
-const dismiss = (handler: Handler, letter?: DeadLetter): Change => ({
+const dismiss = (handler: Handler, letter?: DeadLetter): ConfirmedAction => ({
   name: letter ? "Dismiss" : "Dismiss all",
   says: `The handler ${handler.name} leaves ${recordsOf(letter)} unhandled, and the letter is closed.`,
   isFinal: true,

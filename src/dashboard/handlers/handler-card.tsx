@@ -4,7 +4,7 @@ import { errorSummary } from "../../client/wording/handlers.ts";
 import { span, visibleLines } from "../../client/wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
 import { handlerHref, recordHref, useSession } from "../session.ts";
-import { type Change, ChangeButton, Fact, ReaderCard, Time } from "../widgets.tsx";
+import { ChangeButton, type ConfirmedAction, Fact, ReaderCard, Time } from "../widgets.tsx";
 import { replay } from "./replay.tsx";
 
 interface HandlerCardProps {
@@ -85,21 +85,21 @@ export function ErrorText({ of: error }: { readonly of: string }) {
   );
 }
 
-const pause = (handler: Handler): Change => ({
+const pause = (handler: Handler): ConfirmedAction => ({
   name: "Pause",
   says: `The handler ${handler.name} gets no records of any of its logs until you resume it. Appends go on.`,
   run: () => handler.pause(),
 });
 
-const resume = (handler: Handler): Change => ({
+const resume = (handler: Handler): ConfirmedAction => ({
   name: "Resume",
   says: `The handler ${handler.name} goes on in all its logs. A record that failed is tried again at once.`,
   run: () => handler.resume(),
 });
 
-const retryNow = (handler: Handler): Change => ({ ...resume(handler), name: "Try now" });
+const retryNow = (handler: Handler): ConfirmedAction => ({ ...resume(handler), name: "Try now" });
 
-const remove = (handler: Handler): Change => ({
+const remove = (handler: Handler): ConfirmedAction => ({
   name: "Delete",
   says: `This deletes the positions and dead letters of ${handler.name}. If you deploy it again, it is new.`,
   isFinal: true,

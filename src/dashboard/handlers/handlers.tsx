@@ -6,22 +6,22 @@ import { useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { LogLink } from "../logs/names.tsx";
 import { useSession } from "../session.ts";
-import { type Column, Failure, Table } from "../widgets.tsx";
+import { type Column, ErrorNotice, Table } from "../widgets.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { HandlerCard } from "./handler-card.tsx";
 import { LagChart } from "./lag.tsx";
 
-const example = `import { handle } from "timberline";
+const EXAMPLE = `import { handle } from "timberline";
 
 handle("greeter", { logs: "hello" }, (record, { emit }) => {
   emit("greetings", { json: { to: record.json } });
 });`;
 
 /** A shorter wait is ordinary, ms. Its row would come and go, and move the buttons below it. */
-const behindMs = 1_000;
+const BEHIND_MS = 1_000;
 
 /** The view of all handlers, or of the one that `rest` names. Asking for their state wakes no node. */
-export function Handlers({ rest: name }: { readonly rest: string }) {
+export function HandlersView({ rest: name }: { readonly rest: string }) {
   const { client } = useSession();
   const cluster = useClusterState();
   const { value, error, refetch } = useQuery(
@@ -30,7 +30,7 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
     statusPollMs.others,
   );
   const chosen = value?.find((state) => state.name === name);
-  const behind = chosen?.logs.filter(({ lagAgeMs, lastError }) => lagAgeMs >= behindMs || lastError) ?? [];
+  const behind = chosen?.logs.filter(({ lagAgeMs, lastError }) => lagAgeMs >= BEHIND_MS || lastError) ?? [];
   const onDone = (): void => {
     refetch();
     cluster.refetch();
@@ -46,7 +46,7 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
             {name}
           </h1>
         </div>
-        <Failure of={error} />
+        <ErrorNotice of={error} />
         <div class="pair">
           <HandlerCard state={chosen} onDone={onDone} />
           {chosen.status !== "removed" && <LagChart of={name} samples={cluster.lags} />}
@@ -63,13 +63,13 @@ export function Handlers({ rest: name }: { readonly rest: string }) {
   return (
     <>
       <h1>Handlers</h1>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       {value && name !== "" && <p class="notice">There is no handler {name}.</p>}
       {value?.length === 0 && (
         <div class="card stack empty">
           <h2>There are no handlers.</h2>
           <p>A handler is a function in your Worker that runs when records arrive:</p>
-          <pre>{example}</pre>
+          <pre>{EXAMPLE}</pre>
         </div>
       )}
       <div class="cards">

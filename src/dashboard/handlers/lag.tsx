@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
 import { historyHook, type Polled } from "../hooks.ts";
-import { idlePollMs } from "../intervals.ts";
+import { IDLE_POLL_MS } from "../intervals.ts";
 import { Chart } from "../rates/chart.tsx";
 
 /** The lag of each handler at one time. */
@@ -12,9 +12,9 @@ export interface LagSample {
 }
 
 /** How long samples are kept, ms. */
-const spanMs = 900_000;
+const SPAN_MS = 900_000;
 /** If no status comes for longer than this, the line has a gap, ms. */
-const gapMs = 2 * idlePollMs;
+const GAP_MS = 2 * IDLE_POLL_MS;
 
 function sampleOf({ at, value: { handlers = [] } }: Polled<ClusterStatus>): LagSample {
   // Without a leader nothing is counted. That must not look as if the handler had caught up.
@@ -24,8 +24,8 @@ function sampleOf({ at, value: { handlers = [] } }: Polled<ClusterStatus>): LagS
 
 export const useLagHistory = historyHook<ClusterStatus, LagSample>((samples, before, now) => {
   const earlier = samples.length === 0 ? [sampleOf(before)] : samples;
-  const gap = now.at - before.at > gapMs ? [{ at: before.at + gapMs, lags: new Map() }] : [];
-  return [...earlier, ...gap, sampleOf(now)].filter(({ at }) => at > now.at - spanMs);
+  const gap = now.at - before.at > GAP_MS ? [{ at: before.at + GAP_MS, lags: new Map() }] : [];
+  return [...earlier, ...gap, sampleOf(now)].filter(({ at }) => at > now.at - SPAN_MS);
 });
 
 /** Shows whether a handler catches up or falls behind. */

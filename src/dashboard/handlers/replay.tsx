@@ -2,10 +2,10 @@ import { useState } from "preact/hooks";
 import type { Handler, ReplayOptions } from "../../client/handler.ts";
 import { replaySize } from "../../client/wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
-import { type Change, Check, Failure, Field } from "../widgets.tsx";
+import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 
 /** A replay of one log, or of all. It can be confirmed only while the dialog shows its size. */
-export const replay = (handler: Handler, log: string | undefined): Change => ({
+export const replay = (handler: Handler, log: string | undefined): ConfirmedAction => ({
   name: "Replay",
   says: (
     <>
@@ -41,7 +41,7 @@ function ReplayFields({ handler, log }: { readonly handler: Handler; readonly lo
       <Field {...field} name="from" onInput={({ currentTarget }) => setFrom(currentTarget.value)} />
       <Check label="Emit the outputs again" name="emit" type="checkbox" />
       {value && <input type="hidden" name="counted" value={value.from} />}
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       {error === undefined && (
         <p role="status" class="notice">
           {value?.from === from ? `This repeats ${replaySize(value.size)}.` : "Counting the records …"}

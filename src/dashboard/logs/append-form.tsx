@@ -4,7 +4,7 @@ import type { RecordInput } from "../../client/codec.ts";
 import type { Log } from "../../client/log.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
-import { Check, Failure, Field, type Fields, useSubmit } from "../widgets.tsx";
+import { Check, ErrorNotice, Field, type FormValues, useSubmit } from "../widgets.tsx";
 
 export function AppendForm({ log }: { readonly log: Log }) {
   const [outcome, setOutcome] = useState("");
@@ -43,7 +43,7 @@ export function AppendForm({ log }: { readonly log: Log }) {
           <Check label="Close the log with this record. That can't be undone." type="checkbox" name="close" />
         </div>
       </details>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       <div class="row">
         <button type="submit" class="primary" disabled={isRunning}>
           Append
@@ -66,7 +66,7 @@ function useWaiting(): string {
 }
 
 /** Throws if the value is not JSON, or a line is not a header. */
-function recordIn({ form, value = "", headers = "" }: Fields): RecordInput {
+function recordIn({ form, value = "", headers = "" }: FormValues): RecordInput {
   return {
     headers: headersIn(headers),
     ...(form === "json" ? { jsonText: checkedJson(value) } : { data: value }),
@@ -94,7 +94,7 @@ function headersIn(text: string): Readonly<Record<string, string>> {
 }
 
 /** An empty field sets no condition. */
-function conditionsIn({ expected, fencing, close }: Fields): AppendOptions {
+function conditionsIn({ expected, fencing, close }: FormValues): AppendOptions {
   return {
     ...(expected && { expectedSeq: Number(expected) }),
     ...(fencing && { fencingToken: fencing }),

@@ -3,7 +3,7 @@ import type { LogsOptions, Timberline } from "../../client/timberline.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
 
 /** A log, or the sum of the logs in a folder. */
-export interface Entry {
+export interface ListingRow {
   /** The whole name. A folder's name ends with a slash. */
   readonly name: string;
   /** Undefined: it is a folder. */
@@ -21,14 +21,14 @@ export interface Entry {
 
 export interface Listing {
   /** The logs and folders, by name and in that order. */
-  readonly entries: ReadonlyMap<string, Entry>;
+  readonly entries: ReadonlyMap<string, ListingRow>;
   /** The sum of the entries. Its name is the prefix of their names. */
-  readonly total: Entry;
+  readonly total: ListingRow;
   /** When it was counted, ms since the epoch. */
   readonly at: number;
 }
 
-const pageSize = 500;
+const PAGE_SIZE = 500;
 /** With an effort of 1: the most requests of a listing, and how many logs of a folder are counted before the rest is skipped. */
 const budget = { requests: 10, logsOfFolder: 1_000 };
 
@@ -41,12 +41,12 @@ export async function listingOf(
   filter: LogsOptions,
   effort: number,
 ): Promise<Listing> {
-  const entries = new Map<string, Entry>();
+  const entries = new Map<string, ListingRow>();
   const total = emptyEntry("");
   let cursor: string | undefined;
-  let last: Entry | undefined;
+  let last: ListingRow | undefined;
   for (let left = effort * budget.requests - 1; ; left--) {
-    const page = await client.logsPage({ ...filter, cursor, limit: pageSize, consistency: "local" });
+    const page = await client.logsPage({ ...filter, cursor, limit: PAGE_SIZE, consistency: "local" });
     for (const log of page.logs) {
       const folder = filter.contains ? "" : log.name.slice(0, log.name.indexOf("/", page.prefix.length) + 1);
       last = folder === "" ? emptyEntry(log.name, log) : (entries.get(folder) ?? emptyEntry(folder));
@@ -67,11 +67,11 @@ export async function listingOf(
   }
 }
 
-function emptyEntry(name: string, log?: LogDescription): Entry {
+function emptyEntry(name: string, log?: LogDescription): ListingRow {
   return { name, log, logs: 0, records: 0, bytes: 0, appended: 0, timestamp: 0, isPartial: false };
 }
 
-function add(sum: Entry, { earliest, tail, bytes, timestamp }: LogDescription): void {
+function add(sum: ListingRow, { earliest, tail, bytes, timestamp }: LogDescription): void {
   sum.logs += 1;
   sum.records += tail - earliest;
   sum.bytes += bytes;

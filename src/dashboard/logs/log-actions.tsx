@@ -3,10 +3,14 @@ import type { LogDescription } from "../../client/log-description.ts";
 import { timeUnits, unitOf } from "../../client/wording/text.ts";
 import type { Retention } from "../../core/log/settings.ts";
 import { type Access, logHref } from "../session.ts";
-import { type Change, Field, type Fields, limitField, limitIn } from "../widgets.tsx";
+import { type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
 
 /** What can be done to a whole log, as far as the token allows it. */
-export function changesOf(log: Log, description: LogDescription, { allows }: Access): readonly Change[] {
+export function changesOf(
+  log: Log,
+  description: LogDescription,
+  { allows }: Access,
+): readonly ConfirmedAction[] {
   return [
     ...(allows("append", log.name) ? [fence, close] : []),
     ...(allows("admin", log.name) ? [fork, retain, publish, trim, remove] : []),
@@ -17,7 +21,7 @@ export function changesOf(log: Log, description: LogDescription, { allows }: Acc
 const seqField = (min: number, max: number) =>
   ({ name: "position", type: "number", required: true, min, max }) as const;
 
-const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
+const fork = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => ({
   name: "Fork",
   says: "Makes a new log that begins with this log's records, without copying them. This log stays as it is.",
   fields: (
@@ -32,21 +36,21 @@ const fork = (log: Log, { earliest, tail }: LogDescription): Change => ({
   },
 });
 
-const fence = (log: Log, { fencingToken }: LogDescription): Change => ({
+const fence = (log: Log, { fencingToken }: LogDescription): ConfirmedAction => ({
   name: "Fence",
   says: "From now on, only appends with this token, or with none, are accepted. A writer that has another token is refused.",
   fields: <Field label="Fencing token; empty: none" name="token" defaultValue={fencingToken ?? ""} />,
   run: ({ token }) => log.fence(token?.trim() || null, { expected: fencingToken }),
 });
 
-const retain = (log: Log, { retention }: LogDescription): Change => ({
+const retain = (log: Log, { retention }: LogDescription): ConfirmedAction => ({
   name: "Limit what it keeps",
   says: "The log drops its oldest records by itself once they exceed one of these limits. Dropped records can't be brought back.",
   fields: <RetentionFields of={retention} />,
   run: (fields) => log.create({ retention: retentionIn(fields) }),
 });
 
-const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
+const publish = (log: Log, { public: isPublic }: LogDescription): ConfirmedAction => ({
   name: isPublic ? "Make private" : "Make public",
   says: isPublic
     ? "Within two seconds, reading this log needs a token again."
@@ -54,7 +58,7 @@ const publish = (log: Log, { public: isPublic }: LogDescription): Change => ({
   run: () => log.create({ public: !isPublic }),
 });
 
-const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({
+const trim = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => ({
   name: "Trim",
   says: "Drops the oldest records for good. The others keep their numbers.",
   fields: <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />,
@@ -63,7 +67,7 @@ const trim = (log: Log, { earliest, tail }: LogDescription): Change => ({
   run: ({ position }) => log.trim(Number(position)),
 });
 
-const close = (log: Log, { closed }: LogDescription): Change => ({
+const close = (log: Log, { closed }: LogDescription): ConfirmedAction => ({
   // In a dialog, a button "Close" seems to close the dialog.
   name: "Close the log",
   says: "The log never takes records again, and its readers learn that it ends. Its records stay.",
@@ -72,7 +76,7 @@ const close = (log: Log, { closed }: LogDescription): Change => ({
   run: () => log.close(),
 });
 
-const remove = (log: Log): Change => ({
+const remove = (log: Log): ConfirmedAction => ({
   name: "Delete",
   says: `Deletes the log ${log.name} with all its records. They can't be brought back.`,
   isFinal: true,
@@ -82,7 +86,7 @@ const remove = (log: Log): Change => ({
   },
 });
 
-const mib = 2 ** 20;
+const MIB = 2 ** 20;
 
 /** The limits of a log in a form. `retentionIn` reads them. */
 export function RetentionFields({ of: retention }: { readonly of?: Retention }) {
@@ -103,11 +107,11 @@ export function RetentionFields({ of: retention }: { readonly of?: Retention }) 
         </select>
       </label>
       <Field label="Records" name="records" {...limitField(records)} />
-      <Field label="Size, MiB" name="size" {...limitField(bytes, mib)} />
+      <Field label="Size, MiB" name="size" {...limitField(bytes, MIB)} />
     </fieldset>
   );
 }
 
-export function retentionIn({ age, unit, records, size }: Fields): Retention {
-  return { ageMs: limitIn(age, Number(unit)), records: limitIn(records), bytes: limitIn(size, mib) };
+export function retentionIn({ age, unit, records, size }: FormValues): Retention {
+  return { ageMs: limitIn(age, Number(unit)), records: limitIn(records), bytes: limitIn(size, MIB) };
 }

@@ -3,34 +3,34 @@ import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
 import { settingRows } from "../../client/wording/settings.ts";
 import { size } from "../../client/wording/text.ts";
-import { type Query, useQuery } from "../hooks.ts";
+import { type QueryState, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
-import { Fact, Failure, Menu, Time } from "../widgets.tsx";
+import { ErrorNotice, Fact, Menu, Time } from "../widgets.tsx";
 import { AppendForm } from "./append-form.tsx";
 import { changesOf } from "./log-actions.tsx";
 import { LogLink, Title } from "./names.tsx";
-import { Readers } from "./readers.tsx";
+import { ReadersPanel } from "./readers.tsx";
 import { RecordItem, shownOf } from "./record-item.tsx";
 import { type RecordsView, useRecords } from "./records.ts";
 import { RecordsPane } from "./records-pane.tsx";
 
 /** How often the facts of the log are asked for, ms. */
-const everyMs = 2_000;
+const EVERY_MS = 2_000;
 
 /** `linked`: the number of the record in the address; null: there is none. */
-export function LogView({ name, linked }: { readonly name: string; readonly linked: number | null }) {
+export function LogDetails({ name, linked }: { readonly name: string; readonly linked: number | null }) {
   const log = useSession().client.log(name);
-  const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, everyMs);
+  const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, EVERY_MS);
   if (query.value !== undefined) return <FoundLog {...query} value={query.value} linked={linked} />;
   return (
     <>
       <Title name={name} />
-      <Failure of={query.error} />
+      <ErrorNotice of={query.error} />
     </>
   );
 }
 
-interface FoundLogProps extends Query<LogDescription> {
+interface FoundLogProps extends QueryState<LogDescription> {
   readonly value: LogDescription;
   readonly linked: number | null;
 }
@@ -45,7 +45,7 @@ function FoundLog({ value, error, refetch, linked }: FoundLogProps) {
       <Title name={log.name}>
         <Menu of={log.name} changes={changesOf(log, description, session)} onDone={refetch} />
       </Title>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       {linked !== null && linked < value.earliest && (
         <p class="notice">Record {linked.toLocaleString("en")} is no longer in the log.</p>
       )}
@@ -53,7 +53,7 @@ function FoundLog({ value, error, refetch, linked }: FoundLogProps) {
       <div class="beside">
         <RecordsPane reading={reading} linked={linked} />
         <div class="stack side">
-          <Readers of={value} />
+          <ReadersPanel of={value} />
           <Forks of={value} />
         </div>
         <div class="stack">
@@ -109,7 +109,7 @@ function SnapshotOf({ log }: { readonly log: Log }) {
     const snapshot = await log.snapshot({ consistency: "local", signal });
     return snapshot && shownOf({ ...snapshot, seq: snapshot.before, headers: {} });
   }, log.name);
-  if (!value) return <Failure of={error} />;
+  if (!value) return <ErrorNotice of={error} />;
   return (
     <section aria-labelledby="snapshot">
       <h2 id="snapshot">Snapshot</h2>
@@ -126,19 +126,19 @@ function SnapshotOf({ log }: { readonly log: Log }) {
 }
 
 /** The most forks that are shown. */
-const forksMax = 100;
+const FORKS_MAX = 100;
 
 /** Where a log comes from, and what was forked from it; nothing if there is neither. */
 function Forks({ of: log }: { readonly of: LogDescription }) {
   const { client } = useSession();
-  const query = { forksOf: log.name, limit: forksMax, consistency: "local" } as const;
+  const query = { forksOf: log.name, limit: FORKS_MAX, consistency: "local" } as const;
   const { value, error } = useQuery(
     (signal) => Promise.all([sourcesOf(client, log, signal), client.logsPage({ ...query, signal })]),
     log.name,
   );
-  if (value === undefined) return <Failure of={error} />;
+  if (value === undefined) return <ErrorNotice of={error} />;
   const [sources, { logs: forks, cursor }] = value;
-  if (sources.length + forks.length === 0) return <Failure of={error} />;
+  if (sources.length + forks.length === 0) return <ErrorNotice of={error} />;
   const own = (
     <li>
       <strong>{log.name}</strong> <Start of={log} />

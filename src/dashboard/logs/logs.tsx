@@ -7,41 +7,41 @@ import {
   ChangeButton,
   Check,
   type Column,
+  ErrorNotice,
   Fact,
-  Failure,
   Field,
-  type Fields,
+  type FormValues,
   Refresh,
   Table,
   Time,
 } from "../widgets.tsx";
-import { type Entry, type Listing, listingOf } from "./listing.ts";
+import { type Listing, type ListingRow, listingOf } from "./listing.ts";
 import { RetentionFields, retentionIn } from "./log-actions.tsx";
-import { LogView } from "./log-view.tsx";
+import { LogDetails } from "./log-view.tsx";
 import { LogLink, Title } from "./names.tsx";
 
-export function Logs({ rest }: { readonly rest: string }) {
+export function LogsView({ rest }: { readonly rest: string }) {
   const [name = "", query = ""] = rest.split("?");
   const record = /^record=(\d{1,15})$/.exec(query);
   return name === "" || name.endsWith("/") ? (
     <Folder name={name} />
   ) : (
-    <LogView name={name} linked={record && Number(record[1])} />
+    <LogDetails name={name} linked={record && Number(record[1])} />
   );
 }
 
 /** A search begins when nothing was typed for this long, ms. */
-const typingMs = 200;
-const pageSize = 50;
-/** How often a folder is listed, ms, if it has at most `polledMax` logs. Each log costs billed rows. */
-const everyMs = 5_000;
-const polledMax = 100;
+const TYPING_MS = 200;
+const PAGE_SIZE = 50;
+/** How often a folder is listed, ms, if it has at most `POLLED_MAX` logs. Each log costs billed rows. */
+const EVERY_MS = 5_000;
+const POLLED_MAX = 100;
 
 /** The ways to sort the list. The highest rank comes first, and equal ranks keep the order of the names. */
 const ranks = {
-  "By name": ({ log }: Entry) => (log ? 0 : 1),
-  "Largest first": ({ bytes }: Entry) => bytes,
-  "Newest first": ({ timestamp }: Entry) => timestamp,
+  "By name": ({ log }: ListingRow) => (log ? 0 : 1),
+  "Largest first": ({ bytes }: ListingRow) => bytes,
+  "Newest first": ({ timestamp }: ListingRow) => timestamp,
 };
 
 type Order = keyof typeof ranks;
@@ -62,15 +62,15 @@ function Folder({ name }: { readonly name: string }) {
     const timer = setTimeout(() => {
       go({ search: typed.trim() });
       setEffort(1);
-    }, typingMs);
+    }, TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
   const query = useListing(name, search, effort);
   const { value, error } = query;
   const rows = [...(value?.entries.values() ?? [])].sort((a, b) => ranks[order](b) - ranks[order](a));
-  const pages = Math.ceil(rows.length / pageSize);
+  const pages = Math.ceil(rows.length / PAGE_SIZE);
   const page = Math.min(position.page, pages - 1);
-  const shown = rows.slice(page * pageSize, (page + 1) * pageSize);
+  const shown = rows.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE);
   return (
     <>
       <Title name={name}>
@@ -97,10 +97,10 @@ function Folder({ name }: { readonly name: string }) {
           ))}
         </select>
       </search>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       {value?.total.isPartial && (
         <div class="row notice">
-          <span class="grow">{partialText}</span>
+          <span class="grow">{PARTIAL_TEXT}</span>
           <button type="button" disabled={value.effort < effort} onClick={() => setEffort(effort * 4)}>
             Count more
           </button>
@@ -113,7 +113,7 @@ function Folder({ name }: { readonly name: string }) {
   );
 }
 
-const partialText =
+const PARTIAL_TEXT =
   "Not all logs are counted and listed. Search for abc* to go straight to names that begin with abc.";
 
 interface Found extends Listing {
@@ -123,7 +123,7 @@ interface Found extends Listing {
   readonly before: Listing | undefined;
 }
 
-const isCostly = ({ total, search }: Found): boolean => total.logs > polledMax || search !== "";
+const isCostly = ({ total, search }: Found): boolean => total.logs > POLLED_MAX || search !== "";
 
 function useListing(folder: string, search: string, effort: number) {
   const { client } = useSession();
@@ -136,18 +136,18 @@ function useListing(folder: string, search: string, effort: number) {
     last.current = await listingOf(client, { ...filter, signal }, effort);
     return { ...last.current, search, effort, before };
   };
-  return useQuery(ask, `${effort} ${search}`, everyMs, isCostly);
+  return useQuery(ask, `${effort} ${search}`, EVERY_MS, isCostly);
 }
 
 /** A sum, which says so if it is only a lower bound. */
-const sum = ({ isPartial }: Entry, value: number | string): string =>
+const sum = ({ isPartial }: ListingRow, value: number | string): string =>
   `${isPartial ? "≥ " : ""}${value.toLocaleString("en")}`;
 
 /** The newest write may be in a log that was not counted. */
-const lastActivityOf = ({ isPartial, logs, timestamp }: Entry) =>
+const lastActivityOf = ({ isPartial, logs, timestamp }: ListingRow) =>
   isPartial || logs === 0 ? "–" : <Time at={timestamp} />;
 
-function Totals({ of: total }: { readonly of: Entry }) {
+function Totals({ of: total }: { readonly of: ListingRow }) {
   return (
     <dl class="totals card">
       <Fact name="Logs">{sum(total, total.logs)}</Fact>
@@ -170,8 +170,8 @@ function NoLogs({ search, total }: Found) {
   );
 }
 
-function columnsOf(folder: string, { before, at }: Found): readonly Column<Entry>[] {
-  const nameOf = (entry: Entry) => (
+function columnsOf(folder: string, { before, at }: Found): readonly Column<ListingRow>[] {
+  const nameOf = (entry: ListingRow) => (
     <span class={entry.log ? "entry" : "entry folder"}>
       <LogLink to={entry.name} within={folder} />
       {!entry.log && <span class="tag">{sum(entry, count(entry.logs, "log"))}</span>}
@@ -180,7 +180,7 @@ function columnsOf(folder: string, { before, at }: Found): readonly Column<Entry
       )}
     </span>
   );
-  const rateOf = ({ name, appended, isPartial }: Entry): string => {
+  const rateOf = ({ name, appended, isPartial }: ListingRow): string => {
     const earlier = before?.entries.get(name);
     if (!before || !earlier || earlier.isPartial || isPartial) return "–";
     // This answer may come from a node that is behind.
@@ -230,7 +230,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
         <RetentionFields />
       </>
     ),
-    run: async (fields: Fields) => {
+    run: async (fields: FormValues) => {
       const name = String(fields.name).trim();
       const log = client.log(name);
       // The limits are set in a second request, because they would drop records if the log exists.

@@ -9,26 +9,34 @@ import { useClusterState } from "../cluster-state.tsx";
 import { HandlerCard } from "../handlers/handler-card.tsx";
 import { useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
-import { type Change, ChangeButton, Fact, Failure, Field, ReaderCard, Time } from "../widgets.tsx";
+import {
+  ChangeButton,
+  type ConfirmedAction,
+  ErrorNotice,
+  Fact,
+  Field,
+  ReaderCard,
+  Time,
+} from "../widgets.tsx";
 
 /** How often the consumers are asked for, ms. Asking wakes no node. */
-const everyMs = 5_000;
+const EVERY_MS = 5_000;
 
 /** The handlers and consumers of a log, and how far they are. */
-export function Readers({ of: log }: { readonly of: LogDescription }) {
+export function ReadersPanel({ of: log }: { readonly of: LogDescription }) {
   const { client } = useSession();
   const { value: status, refetch } = useClusterState();
   const consumers = useQuery(
     (signal) => Array.fromAsync(client.log(log.name).consumers({ consistency: "local", signal })),
     log.name,
-    everyMs,
+    EVERY_MS,
   );
   const handlers = worstFirst(status?.handlers ?? []).filter(
     ({ pattern }) => pattern && matchesGlob(pattern, log.name),
   );
   return (
     <>
-      <Failure of={consumers.error} />
+      <ErrorNotice of={consumers.error} />
       {handlers.map((state) => (
         <HandlerCard key={state.name} state={state} log={log.name} onDone={refetch} />
       ))}
@@ -77,7 +85,7 @@ function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
   );
 }
 
-const move = (log: Log, { name, position }: ConsumerState): Change => ({
+const move = (log: Log, { name, position }: ConsumerState): ConfirmedAction => ({
   name: "Move",
   says: `The workers of ${name} continue at another record. If it is an earlier one, they get records again. This is refused while a worker has the lease.`,
   fields: (

@@ -5,9 +5,9 @@ import { clockOf, Fact, Time } from "../widgets.tsx";
 import { formatJson } from "./format-json.ts";
 
 /** The most characters of a value in its line. */
-const lineMax = 400;
+const LINE_MAX = 400;
 /** The most characters of an open value. The rest is shown on demand, because browsers are slow with very long texts. */
-const wholeMax = 20_000;
+const WHOLE_MAX = 20_000;
 
 interface RecordItemProps {
   readonly record: ShownRecord;
@@ -31,7 +31,7 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, href }: RecordItemPr
               {dayOf(new Date(record.timestamp))} {clockOf(record.timestamp)}
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
-            <code>{record.text.slice(0, lineMax)}</code>
+            <code>{record.text.slice(0, LINE_MAX)}</code>
           </summary>
           {isOpen && <Whole record={record} href={href} comesIntoView={!isOpenAtFirst} />}
         </details>
@@ -68,9 +68,9 @@ function Whole({ record, href, comesIntoView }: WholeProps) {
           ))}
         </dl>
       )}
-      <pre>{isAll ? text : text.slice(0, wholeMax)}</pre>
+      <pre>{isAll ? text : text.slice(0, WHOLE_MAX)}</pre>
       <div class="row">
-        {!isAll && text.length > wholeMax && (
+        {!isAll && text.length > WHOLE_MAX && (
           <button type="button" onClick={() => setAll(true)}>
             Show all {text.length.toLocaleString("en")} characters
           </button>
@@ -99,7 +99,7 @@ const dayOf = (date: Date): string =>
   date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString("sv");
 
 /** The most bytes of a value that are shown. */
-const hexMax = 4_096;
+const HEX_MAX = 4_096;
 
 /** A record with its value in one line. */
 export interface ShownRecord extends LogRecord {
@@ -123,6 +123,8 @@ export function contains({ seq, headers, text }: ShownRecord, part: string): boo
 }
 
 function hexOf(bytes: Uint8Array): string {
-  const shown = Array.from(bytes.subarray(0, hexMax), (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-  return bytes.length > hexMax ? `${shown} … ${size(bytes.length)} in all` : shown;
+  const shown = Array.from(bytes.subarray(0, HEX_MAX), (byte) => byte.toString(16).padStart(2, "0")).join(
+    " ",
+  );
+  return bytes.length > HEX_MAX ? `${shown} … ${size(bytes.length)} in all` : shown;
 }

@@ -4,9 +4,9 @@ import { count } from "../../client/wording/text.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { recordHref, useSession } from "../session.ts";
-import { Check, Failure, submitTo } from "../widgets.tsx";
+import { Check, ErrorNotice, submitTo } from "../widgets.tsx";
 import { contains, RecordItem } from "./record-item.tsx";
-import { pageSize, type RecordsView } from "./records.ts";
+import { PAGE_SIZE, type RecordsView } from "./records.ts";
 import { SearchProgress, useSearch } from "./search.tsx";
 
 interface RecordsPaneProps {
@@ -71,7 +71,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
           </button>
         </div>
       )}
-      <Failure of={result?.error ?? error} />
+      <ErrorNotice of={result?.error ?? error} />
       <div class="records" ref={list}>
         {shown.length > 0 ? (
           <ol>
@@ -115,7 +115,7 @@ function useScrolling(content: unknown, isFollowed: boolean) {
 function Paging({ records, kind, description: { earliest, tail }, go }: RecordsView) {
   const first = records[0]?.seq ?? 0;
   const next = (records.at(-1)?.seq ?? tail) + 1;
-  const goEarlier = (): void => go({ kind: "page", from: Math.max(0, first - pageSize), until: first });
+  const goEarlier = (): void => go({ kind: "page", from: Math.max(0, first - PAGE_SIZE), until: first });
   const goLater = (): void => go({ kind: "page", from: next });
   return (
     <>

@@ -6,13 +6,13 @@ import type { Position } from "../../client/reading.ts";
 import { type ShownRecord, shownOf } from "./record-item.tsx";
 
 /** How many records a page has, and how many older ones are shown with the live ones. */
-export const pageSize = 100;
+export const PAGE_SIZE = 100;
 /** The most live records and characters that are kept. The last record always stays. */
 const live = { records: 250, characters: 16_777_216 };
 /** About how many stored bytes are loaded when the person begins to follow a log. */
-const beginBytes = 2_097_152;
+const BEGIN_BYTES = 2_097_152;
 /** How long live records are collected before they appear, ms. */
-const flushMs = 200;
+const FLUSH_MS = 200;
 
 /**
  * What is shown: the end of the log as it grows, that end while it is paused, or a page at another position.
@@ -87,7 +87,7 @@ function withUpdates(log: LogDescription, { records, isClosed }: Shown): LogDesc
  */
 function firstCount({ bytes, earliest, tail }: LogDescription): number {
   const average = bytes / Math.max(1, tail - earliest);
-  return Math.ceil(Math.min(pageSize, beginBytes / Math.max(1, average)));
+  return Math.ceil(Math.min(PAGE_SIZE, BEGIN_BYTES / Math.max(1, average)));
 }
 
 async function followEnd(log: Log, length: number, signal: AbortSignal, show: Show): Promise<void> {
@@ -105,7 +105,7 @@ async function followEnd(log: Log, length: number, signal: AbortSignal, show: Sh
       characters += shown.text.length;
       while (last.length > 1 && (last.length > live.records || characters > live.characters))
         characters -= last.shift()?.text.length ?? 0;
-      timer ??= setTimeout(flush, flushMs);
+      timer ??= setTimeout(flush, FLUSH_MS);
     }
     show({ records: last, isClosed: true });
   } finally {
@@ -120,7 +120,7 @@ async function readViewport(
   show: Show,
 ): Promise<void> {
   const range = until === undefined ? {} : { until };
-  const options = { limit: pageSize, consistency: "local", signal, ...range } as const;
+  const options = { limit: PAGE_SIZE, consistency: "local", signal, ...range } as const;
   const page = await log.page({ ...options, from }).catch((error) => {
     // These records are trimmed, so show the earliest ones that remain.
     if (isProblem(error, "trimmed")) return log.page(options);

@@ -7,7 +7,7 @@ import { useSession } from "../session.ts";
 import { contains, type ShownRecord, shownOf } from "./record-item.tsx";
 
 /** How many records a search reads in one step. */
-const stepSize = 1_000;
+const STEP_SIZE = 1_000;
 /** The most matches and characters that are kept. One match always fits. */
 const kept = { matches: 100, characters: 16_777_216 };
 
@@ -71,7 +71,7 @@ export function useSearch({ name, earliest, tail }: LogDescription, text: string
 async function step(log: Log, text: string, last: Result, signal: AbortSignal): Promise<Result> {
   if (last.before <= last.earliest) return { ...last, status: "done" };
   const options = { consistency: "local", signal } as const;
-  const from = Math.max(last.earliest, last.before - stepSize);
+  const from = Math.max(last.earliest, last.before - STEP_SIZE);
   const matches = [...last.matches];
   let dropped: ShownRecord | undefined;
   try {

@@ -5,7 +5,7 @@ import { clockOf } from "../widgets.tsx";
 import type { Values } from "./measures.ts";
 
 /** The shortest time that a chart spans, s. */
-const shortestS = 60;
+const SHORTEST_S = 60;
 
 interface ChartProps {
   readonly name: string;
@@ -29,7 +29,7 @@ export function Chart({ name, points }: ChartProps) {
         <ul>
           {lines.map((line, at) => (
             <li key={line}>
-              <i style={{ color: `var(--line-${at % colours})` }} /> {line}{" "}
+              <i style={{ color: `var(--line-${at % COLOURS})` }} /> {line}{" "}
               <b>{textOf(point?.values[line])}</b>
             </li>
           ))}
@@ -41,7 +41,7 @@ export function Chart({ name, points }: ChartProps) {
 }
 
 /** How many colours the style sheet has for lines. */
-const colours = 7;
+const COLOURS = 7;
 
 interface PlotProps extends Pick<ChartProps, "points"> {
   readonly lines: readonly string[];
@@ -77,7 +77,7 @@ function textOf(value: number | null | undefined): string {
 }
 
 /** The width of a time label, pixels. Half of the last label stands beside the plot. */
-const timeWidth = 52;
+const TIME_WIDTH = 52;
 
 /** The style sheet says how high a plot is. */
 const sizeOf = (parent: HTMLElement) => ({ width: parent.clientWidth, height: parent.clientHeight });
@@ -93,7 +93,7 @@ function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "po
   return {
     ...sizeOf(parent),
     legend: { show: false },
-    padding: [8, timeWidth / 2, 0, 0],
+    padding: [8, TIME_WIDTH / 2, 0, 0],
     cursor: { y: false, drag: { x: false }, points: { size: 6 }, sync: { key: "rates" } },
     scales: {
       x: { range: ({ data: [times] }) => spanOf(times?.[0], times?.[times.length - 1]) },
@@ -118,7 +118,7 @@ function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "po
 /** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are undefined. */
 function spanOf(min?: number, max?: number): [number, number] {
   const end = max ?? Date.now() / 1_000;
-  return [Math.min(min ?? end, end - shortestS), end];
+  return [Math.min(min ?? end, end - SHORTEST_S), end];
 }
 
 /** A short number for the scale: `1.5M`. */

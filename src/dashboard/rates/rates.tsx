@@ -1,14 +1,14 @@
 import { ShardChoice, useClusterState } from "../cluster-state.tsx";
 import { historyHook, type Polled, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
-import { Failure } from "../widgets.tsx";
+import { ErrorNotice } from "../widgets.tsx";
 import { Chart } from "./chart.tsx";
 import { measures, Scrape, type Values } from "./measures.ts";
 
 const useSamples = historyHook(withSample);
 
 /** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
-const everyMs = 1_000;
+const EVERY_MS = 1_000;
 
 /** The work of the cluster, as it happens. Of several shards it shows the chosen one. */
 export function Rates() {
@@ -17,7 +17,7 @@ export function Rates() {
   const { value: scrape, error } = useQuery(
     async (signal) => new Scrape(await client.cluster().metrics({ signal }), shard),
     shard,
-    everyMs,
+    EVERY_MS,
   );
   const samples = useSamples(scrape?.shard === shard ? scrape : undefined, shard);
   return (
@@ -26,7 +26,7 @@ export function Rates() {
         <h1 class="grow">Rates</h1>
         <ShardChoice />
       </div>
-      <Failure of={error} />
+      <ErrorNotice of={error} />
       <p class="soft">
         The last five minutes, while this view was open. A line has a gap where its node did not answer.{" "}
         <code>GET /metrics</code> has more, for Prometheus.
@@ -53,9 +53,9 @@ interface Sample {
 }
 
 /** How long samples are kept, s. */
-const spanS = 300;
+const SPAN_S = 300;
 /** If no answer comes for longer than this, the lines have a gap, ms. A node that hangs delays an answer by 5 s. */
-const gapMs = 10_000;
+const GAP_MS = 10_000;
 
 /** Adds what has happened between two answers of `GET /metrics`. */
 function withSample(
@@ -66,6 +66,6 @@ function withSample(
   const at = now.at / 1_000;
   const elapsedMs = now.at - before.at;
   const values =
-    elapsedMs > gapMs ? [] : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
-  return [...samples.filter((sample) => sample.at > at - spanS), { at, values }];
+    elapsedMs > GAP_MS ? [] : measures.map(({ of }) => of(before.value, now.value, elapsedMs / 1_000));
+  return [...samples.filter((sample) => sample.at > at - SPAN_S), { at, values }];
 }

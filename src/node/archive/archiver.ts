@@ -14,7 +14,7 @@ import { QuietTails } from "../tasks/quiet-tails.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 /** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
-const spareBlocksMax = 8;
+const SPARE_BLOCKS_MAX = 8;
 
 /** The batches of a segment that is due, and the slot of their log. */
 interface Due extends Span {
@@ -142,7 +142,7 @@ export class Archiver implements BackgroundTask {
     // The span was measured by its records. Whole entries can be many times as large, and all of a segment is in memory.
     const { segmentBytes, blockBytes } = this.#deps.options.archive;
     const isFull =
-      blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + spareBlocksMax * blockBytes;
+      blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + SPARE_BLOCKS_MAX * blockBytes;
     if (end < until && !isFull) this.#deps.host.after(0, () => this.#gather(draft));
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }

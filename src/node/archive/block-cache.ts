@@ -31,10 +31,10 @@ interface Fetch {
 }
 
 /** The size of the cache, bytes. */
-const bytesMax = 16_777_216;
+const BYTES_MAX = 16_777_216;
 
 /** The most fetches at a time. Each holds the blocks of one page. */
-const fetchesMax = 4;
+const FETCHES_MAX = 4;
 
 /** The most recently read blocks of segments. All readers of a node share them. */
 export class BlockCache {
@@ -80,7 +80,7 @@ export class BlockCache {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const [tenant, queue] of this.#waiting) {
-      if (this.#inFlight >= fetchesMax) break;
+      if (this.#inFlight >= FETCHES_MAX) break;
       const next = queue.shift();
       this.#waiting.delete(tenant);
       if (queue.length > 0) this.#waiting.set(tenant, queue);
@@ -129,7 +129,7 @@ export class BlockCache {
     this.#blocks.set(keyOf(location), { entries, length });
     this.#bytes += length;
     for (const [key, oldest] of this.#blocks) {
-      if (this.#bytes <= bytesMax) break;
+      if (this.#bytes <= BYTES_MAX) break;
       this.#blocks.delete(key);
       this.#bytes = lowered(this.#bytes, oldest.length, "the bytes of cached blocks");
     }

@@ -14,8 +14,8 @@ interface BucketDeps {
 }
 
 /** The time limits for the write of a segment and for any other call, ms. */
-const putTimeoutMs = 60_000;
-const timeoutMs = 10_000;
+const PUT_TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = 10_000;
 
 /** An R2 bucket with the segments of a cluster. Other clusters may share it. */
 export class Bucket implements ObjectStore {
@@ -37,7 +37,7 @@ export class Bucket implements ObjectStore {
   put(name: string, bytes: Uint8Array, done: () => void): void {
     const { bucket, prefix } = this.#deps;
     const onlyIf = new Headers({ "If-None-Match": "*" });
-    this.#settle(bucket.put(prefix() + name, bytes, { onlyIf }), putTimeoutMs, done);
+    this.#settle(bucket.put(prefix() + name, bytes, { onlyIf }), PUT_TIMEOUT_MS, done);
   }
 
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void {
@@ -47,7 +47,7 @@ export class Bucket implements ObjectStore {
       if (object === null) throw new Error(`the archive has no object ${prefix()}${name}`);
       return new Uint8Array(await object.arrayBuffer());
     };
-    this.#settle(read(), timeoutMs, done);
+    this.#settle(read(), TIMEOUT_MS, done);
   }
 
   list(after: string, done: (names: readonly string[] | null) => void): void {
@@ -57,13 +57,13 @@ export class Bucket implements ObjectStore {
       const { objects } = await bucket.list({ prefix: start, startAfter: start + after });
       return objects.map(({ key }) => key.slice(start.length));
     };
-    this.#settle(read(), timeoutMs, done);
+    this.#settle(read(), TIMEOUT_MS, done);
   }
 
   remove(names: readonly string[], done: (isDone: boolean) => void): void {
     const { bucket, prefix } = this.#deps;
     const removal = bucket.delete(names.map((name) => prefix() + name)).then(() => true);
-    this.#settle(removal, timeoutMs, (isDone) => done(isDone === true));
+    this.#settle(removal, TIMEOUT_MS, (isDone) => done(isDone === true));
   }
 
   /** Calls `done` once, with null if the call failed or took too long. */

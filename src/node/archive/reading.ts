@@ -20,7 +20,7 @@ export class BlocksMissing extends Error {
 }
 
 /** The most segments in one lookup. */
-const segmentsMax = 16;
+const SEGMENTS_MAX = 16;
 
 /**
  * Reads batches as of one committed entry, from rows or from cached blocks of segments. Throws `StorageError`, or `BlocksMissing` if
@@ -88,7 +88,7 @@ export class Reading {
       const batch = entries.map(toStoredBatch).find((it) => it.timestamp >= timestamp);
       return toSeq(Math.min(span.until, Math.max(found, batch?.start ?? found)));
     }
-    throw lost(span.log, found);
+    throw missingRecordError(span.log, found);
   }
 
   /** The archived batches, starting at `range.from`. The last one begins before `until`. */
@@ -98,7 +98,7 @@ export class Reading {
     const used: BlockLocation[] = [];
     for (let next: number = from; next < until; ) {
       const location = blocks.next();
-      if (location.done === true) throw lost(log, next);
+      if (location.done === true) throw missingRecordError(log, next);
       used.push(location.value);
       const entries = this.#cache.entries(location.value);
       // All blocks of the page are fetched together. Otherwise one could push another out of the cache.
@@ -134,13 +134,13 @@ function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] 
 /** The blocks of a log's segments, starting with the block that holds record `from`. */
 function* blocksFrom(view: LogView, log: LogId, from: number): Generator<BlockLocation, void> {
   let next = from;
-  for (let segments = view.segments(log, next, segmentsMax); segments.length > 0; ) {
+  for (let segments = view.segments(log, next, SEGMENTS_MAX); segments.length > 0; ) {
     for (const segment of segments) {
-      if (segment.from > next) throw lost(log, next);
+      if (segment.from > next) throw missingRecordError(log, next);
       yield* blocksOf(log, segment, next);
       next = segment.until;
     }
-    segments = segments.length < segmentsMax ? [] : view.segments(log, next, segmentsMax);
+    segments = segments.length < SEGMENTS_MAX ? [] : view.segments(log, next, SEGMENTS_MAX);
   }
 }
 
@@ -170,5 +170,5 @@ function* upcoming(
 }
 
 /** The error for a record that this node lacks. */
-export const lost = (log: LogId, seq: number): StorageError =>
+export const missingRecordError = (log: LogId, seq: number): StorageError =>
   new StorageError("unreadable", `record ${seq} of log ${log} is neither in a row nor in a segment`);

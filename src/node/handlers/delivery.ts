@@ -1,5 +1,5 @@
 /** Delivers the outbox of a cursor. Any leader may do that again, at any point, with the same result. */
-import { mustWait, type Source, unlessResumed } from "../../core/handlers/plan.ts";
+import { type HandlerSource, mustWait, unlessResumed } from "../../core/handlers/plan.ts";
 import { appendOf, failedAgain, mayBeForgotten, whyUndelivered } from "../../core/handlers/results.ts";
 import type { Outbox } from "../../core/handlers/state.ts";
 import { decide } from "../../core/log/decide.ts";
@@ -11,13 +11,17 @@ import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
 /** The most appends to other shards that one log has in flight. */
-const parallelMax = 16;
+const PARALLEL_MAX = 16;
 
-const tooOld =
+const TOO_OLD =
   "Outputs have waited for six days, so their log may no longer recognize a repeat. Resume to send them.";
 
 /** Returns what the log needs next, unless the whole outbox is delivered. */
-export function* deliver(turn: TurnContext, source: Source, outbox: Outbox): Coroutine<TurnEnd | null> {
+export function* deliver(
+  turn: TurnContext,
+  source: HandlerSource,
+  outbox: Outbox,
+): Coroutine<TurnEnd | null> {
   const { store, handler, item } = turn;
   const now = turn.deps.host.now();
   const retry = unlessResumed(outbox.retry, source.control);
@@ -27,11 +31,11 @@ export function* deliver(turn: TurnContext, source: Source, outbox: Outbox): Cor
   for (const [id, letter] of outbox.letters)
     while (store.owns(item.log) && !store.writeLetter(handler.name, id, letter)) yield;
 
-  const isResumed = outbox.retry?.error === tooOld && retry === null;
+  const isResumed = outbox.retry?.error === TOO_OLD && retry === null;
   const decidedAt = isResumed ? now : outbox.decidedAt;
   // Each retry checks the age again, because this leader's clock may be wrong.
   const isTooOld = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
-  const { outputs, error } = isTooOld ? { ...outbox, error: tooOld } : yield* send(turn, outbox);
+  const { outputs, error } = isTooOld ? { ...outbox, error: TOO_OLD } : yield* send(turn, outbox);
   if (error === null) {
     item.delivered = outbox.index;
     return null;
@@ -64,7 +68,7 @@ function* send(turn: TurnContext, outbox: Outbox) {
   for (;;) {
     const open = remote.filter((output) => left.has(output) && !errors.has(output.log));
     const firsts = open.filter((output) => output === open.find(({ log }) => log === output.log));
-    const wave = firsts.slice(0, parallelMax);
+    const wave = firsts.slice(0, PARALLEL_MAX);
     if (wave.length === 0) break;
     const starts = wave.map((output) => (done: (result: null) => void) => {
       host.handlers.append(appendOf(outbox, output), (answer: Outcome | string) => {

@@ -7,13 +7,13 @@ import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkQueue } from "./work-queue.ts";
 
 /** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
-const replayedRowsMax = 200_000;
+const REPLAYED_ROWS_MAX = 200_000;
 
 /** Evicted logs are searched for again at most once in this many election timeouts. */
-const revisitTimeouts = 10;
+const REVISIT_TIMEOUTS = 10;
 
 /** The most names of logs that are remembered. If there are more, all are forgotten. */
-const namesMax = 2_000;
+const NAMES_MAX = 2_000;
 
 /**
  * Finds the logs that may have work for a handler, by reading the headers of committed rows. It reads at two
@@ -56,7 +56,7 @@ export class Discovery {
     this.#newer = this.#start;
     const isUsable =
       checkpoint?.scope === scope &&
-      this.#start - Math.max(checkpoint.index, checkpoint.rescanUntil) <= replayedRowsMax;
+      this.#start - Math.max(checkpoint.index, checkpoint.rescanUntil) <= REPLAYED_ROWS_MAX;
     this.#older = isUsable ? checkpoint.index : 0;
     this.#rescanUntil = isUsable ? checkpoint.rescanUntil : this.#start;
     for (const log of isUsable ? checkpoint.pending : []) queue.add(log, 0, "backlog", isInDoubt);
@@ -85,7 +85,7 @@ export class Discovery {
     const { queuedMax, pendingMax } = options.discovery;
     if (this.#queue.waitingCount <= Math.max(pendingMax, queuedMax / 4)) return;
     const { index, dueAt } = this.#queue.evict(pendingMax);
-    const earliest = host.now() + revisitTimeouts * options.electionTimeoutMs;
+    const earliest = host.now() + REVISIT_TIMEOUTS * options.electionTimeoutMs;
     this.#evicted = {
       index: Math.min(this.#evicted.index, index),
       dueAt: Math.min(this.#evicted.dueAt, Math.max(dueAt, earliest)),
@@ -134,7 +134,7 @@ export class Discovery {
 
   /** The name of a log, if the handler gets its records. */
   #sourceOf(log: LogId): string | null {
-    if (this.#names.size >= namesMax) this.#names.clear();
+    if (this.#names.size >= NAMES_MAX) this.#names.clear();
     if (!this.#names.has(log)) {
       const name = this.#deps.logs.incarnationOf(log)?.name;
       this.#names.set(log, name !== undefined && handles(this.#handler, name) ? name : null);

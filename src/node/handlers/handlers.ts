@@ -16,15 +16,15 @@ import type { BackgroundTask } from "../tasks/task.ts";
 import { Reporter } from "./report.ts";
 import { Scheduler, type SchedulerHints } from "./scheduler.ts";
 import { type HandlerDeps, HandlerStore } from "./store.ts";
-import type { Leadership } from "./turn-context.ts";
+import type { TermContext } from "./turn-context.ts";
 
 /**
  * The most calls for handlers in one invocation of the node. The free plan allows 1,000, and Raft needs some.
  */
-const callsMax = 200;
+const CALLS_MAX = 200;
 
 /** Work that is due sooner than this keeps the shard awake, ms. */
-const soonMs = 1_000;
+const SOON_MS = 1_000;
 
 interface Hints {
   readonly schedulers?: readonly (readonly [handler: string, SchedulerHints])[];
@@ -32,7 +32,7 @@ interface Hints {
 }
 
 /** What a leader keeps for the length of its term. */
-interface Term extends Leadership {
+interface Term extends TermContext {
   readonly number: number;
   readonly hints: ReadonlyMap<string, SchedulerHints>;
   readonly schedulers: Map<string, Scheduler>;
@@ -101,7 +101,7 @@ export class Handlers implements BackgroundTask {
       reporter: new Reporter(deps, store),
       declared: [...this.#declared],
       progressIndex: lastIndex,
-      callsLeft: callsMax,
+      callsLeft: CALLS_MAX,
       sleptAt: sleepState?.index ?? 0,
       workedAt: 0,
       // A deployment during the sleep may have brought a new handler, or ended a long call.
@@ -147,7 +147,7 @@ export class Handlers implements BackgroundTask {
       if (this.#isOverdue) this.#detector.ping();
       return;
     }
-    if (!isLast) term.callsLeft = callsMax;
+    if (!isLast) term.callsLeft = CALLS_MAX;
     const isAwake = sleepState === null && role.name === "leader" && role.sleepRound === null;
     for (const scheduler of term.schedulers.values()) {
       scheduler.queue.releaseDue(host.now());
@@ -177,7 +177,7 @@ export class Handlers implements BackgroundTask {
       write();
     }
     // Each request is a new invocation, with subrequests of its own.
-    if (term.workedAt !== role.workedAt) term.callsLeft = callsMax;
+    if (term.workedAt !== role.workedAt) term.callsLeft = CALLS_MAX;
     term.workedAt = role.workedAt;
     term.mustWake = false;
     return true;
@@ -220,7 +220,7 @@ export class Handlers implements BackgroundTask {
   }
 
   get isBusy(): boolean {
-    return this.#dueAt < this.#deps.host.now() + soonMs;
+    return this.#dueAt < this.#deps.host.now() + SOON_MS;
   }
 
   /** Tells the followers when work is due, by the last entry before the sleep. */

@@ -14,7 +14,7 @@ import { reach, TransportError } from "../../protocol/transport/transport-error.
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 
 /** A runner sends its headers at once. If they take longer than this, it counts as out of reach, ms. */
-const headersMs = 10_000;
+const HEADERS_MS = 10_000;
 
 interface Deps {
   readonly id: DurableObjectId;
@@ -72,7 +72,7 @@ export class ObjectCalls implements HandlerHost {
       return decodeValue(new Uint8Array(await response.arrayBuffer()));
     };
     const limits = (ms: number, run: () => void) => {
-      const cancels = [byTimer(ms, run), byTimer(headersMs, () => hasBegun || run())];
+      const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun || run())];
       return () => cancels.map((cancel) => cancel());
     };
     try {

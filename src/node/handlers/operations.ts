@@ -4,7 +4,7 @@
  */
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
-import { handles, positioned, positionOf, type Source } from "../../core/handlers/plan.ts";
+import { type HandlerSource, handles, positioned, positionOf } from "../../core/handlers/plan.ts";
 import { restoredControl } from "../../core/handlers/restore.ts";
 import { type Control, keys, logOfLetter } from "../../core/handlers/state.ts";
 import type {
@@ -17,10 +17,10 @@ import type {
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 
 /** The most logs or keys that one operation looks at. Meanwhile the node does nothing else. */
-const pageMax = 500;
+const PAGE_MAX = 500;
 
 /** The most ranges of letters that wait in one cursor. They must fit into its entry, beside an outbox. */
-const redrivesMax = 256;
+const REDRIVES_MAX = 256;
 
 type Operation<Kind> = HandlerOperation & { readonly kind: Kind };
 
@@ -88,14 +88,14 @@ function rerun(
 }
 
 /** Null unless this shard has the log, and the handler gets its records. */
-function sourceOf({ deps, store, handler }: Target, log: string): Source | null {
+function sourceOf({ deps, store, handler }: Target, log: string): HandlerSource | null {
   const source = handles(handler, log) && store.owns(log) ? store.source(handler, log, deps.logs) : null;
   return source?.incarnation.deleted ? null : source;
 }
 
 function countReplay(target: Target, { log, from, after }: Operation<"count">): HandlerResults["count"] {
   const { deps, store, handler } = target;
-  const range = { prefix: literalPrefix(handler.pattern), after, limit: pageMax };
+  const range = { prefix: literalPrefix(handler.pattern), after, limit: PAGE_MAX };
   const names = log === null ? deps.storage.names({ ...range, upTo: deps.raft.state.lastIndex }) : [log];
   const sources = names.flatMap((name) => sourceOf(target, name) ?? []);
   let records = 0;
@@ -103,7 +103,7 @@ function countReplay(target: Target, { log, from, after }: Operation<"count">): 
     const { position } = positioned(store.cursor(handler.name, source.incarnation.name).value, source);
     records += Math.max(0, position - positionOf(from, source));
   }
-  return { logs: sources.length, records, next: names[pageMax - 1] ?? null };
+  return { logs: sources.length, records, next: names[PAGE_MAX - 1] ?? null };
 }
 
 function listLetters(store: HandlerStore, handler: string, { prefix, after, limit }: Operation<"letters">) {
@@ -114,7 +114,7 @@ function listLetters(store: HandlerStore, handler: string, { prefix, after, limi
 
 function redrive({ store, handler }: Target, ids: readonly string[]): Served {
   const byLog = [...Map.groupBy(ids, logOfLetter)];
-  if (byLog.some(([log]) => store.cursor(handler.name, log).value.redrives.length >= redrivesMax))
+  if (byLog.some(([log]) => store.cursor(handler.name, log).value.redrives.length >= REDRIVES_MAX))
     return refused("too-many-redrives");
   const isWritten = byLog.every(([log, [first = "", ...rest]]) => {
     // A prefix of an id sorts just before it.
@@ -147,11 +147,11 @@ function deleteSome(store: HandlerStore, name: string): Served {
   const isThere = (key: string): boolean => store.read(key) !== null;
   const left = [
     ...[keys.checkpoint(name)].filter(isThere),
-    ...store.keys(keys.letter(name, ""), pageMax),
-    ...store.keys(keys.cursor(name, ""), pageMax),
+    ...store.keys(keys.letter(name, ""), PAGE_MAX),
+    ...store.keys(keys.cursor(name, ""), PAGE_MAX),
     ...[keys.control(name)].filter(isThere),
   ];
   store.forgetLetterCounts();
-  const isWritten = left.slice(0, pageMax).every((key) => store.write(key, null));
-  return isWritten ? result({ isDone: left.length <= pageMax }) : null;
+  const isWritten = left.slice(0, PAGE_MAX).every((key) => store.write(key, null));
+  return isWritten ? result({ isDone: left.length <= PAGE_MAX }) : null;
 }

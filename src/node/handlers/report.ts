@@ -1,4 +1,4 @@
-import { nextStep, type Source, unlessResumed } from "../../core/handlers/plan.ts";
+import { type HandlerSource, nextStep, unlessResumed } from "../../core/handlers/plan.ts";
 import { type Cursor, keys } from "../../core/handlers/state.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { HandlerLogStatus, HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
@@ -7,17 +7,17 @@ import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkItem } from "./work-queue.ts";
 
 /** The most logs of a handler that a report looks at, and that it lists. */
-const countedMax = 500;
-const listedMax = 20;
+const COUNTED_MAX = 500;
+const LISTED_MAX = 20;
 
 /** The most bytes of outboxes that it reads for a handler. One closed target can hold up many large ones. */
-const bytesMax = 8_388_608;
+const BYTES_MAX = 8_388_608;
 
 /** The most handlers that are reported although they are no longer in the code. */
-const removedMax = 100;
+const REMOVED_MAX = 100;
 
 /** A report of more logs than it lists is kept this long, ms. Each new isolate asks for the status. */
-const keptMs = 1_000;
+const KEPT_MS = 1_000;
 
 const severity = { stopped: 0, failing: 1, active: 2 } as const;
 
@@ -36,14 +36,14 @@ export class Reporter {
     const { raft, host, now } = this.#deps;
     const { commitIndex: index, sleepState } = raft.state;
     const last = this.#last;
-    const isCostly = schedulers.some(({ queue }) => queue.size > listedMax);
-    if (isCostly && last && (now() - last.at < keptMs || last.index === sleepState?.index))
+    const isCostly = schedulers.some(({ queue }) => queue.size > LISTED_MAX);
+    if (isCostly && last && (now() - last.at < KEPT_MS || last.index === sleepState?.index))
       return last.report;
 
     const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
     const prefix = keys.control("");
     const stored = this.#store
-      .keys(prefix, patterns.size + removedMax)
+      .keys(prefix, patterns.size + REMOVED_MAX)
       .map((key) => key.slice(prefix.length));
     const report = Array.from(new Set([...patterns.keys(), ...stored]), (name) => {
       const scheduler = schedulers.find(({ handler }) => handler.name === name);
@@ -81,7 +81,7 @@ export class Reporter {
       waitingSince: logs.length === 0 ? null : Math.min(...logs.map(({ waitingSince }) => waitingSince)),
       failingLogs: logs.filter(({ status }) => status === "failing").length,
       stoppedLogs: logs.filter(({ status }) => status === "stopped").length,
-      logs: logs.slice(0, listedMax),
+      logs: logs.slice(0, LISTED_MAX),
       isComplete,
     };
   }
@@ -92,7 +92,7 @@ export class Reporter {
     const logs: HandlerLogStatus[] = [];
     let bytes = 0;
     for (const [at, item] of items.entries()) {
-      if (at === countedMax || bytes > bytesMax) return { logs, isComplete: false };
+      if (at === COUNTED_MAX || bytes > BYTES_MAX) return { logs, isComplete: false };
       const source = this.#store.owns(item.log) ? this.#store.source(handler, item.log, view) : null;
       const { value, version } = this.#store.cursor(handler.name, item.log);
       const isCommitted = version <= raft.state.commitIndex;
@@ -108,7 +108,7 @@ export class Reporter {
 function statusOfLog(
   item: WorkItem,
   stored: Cursor,
-  source: Source,
+  source: HandlerSource,
   { view, now, isCommitted }: { readonly view: LogView; readonly now: number; readonly isCommitted: boolean },
 ): HandlerLogStatus | null {
   const { control, incarnation, tail } = source;

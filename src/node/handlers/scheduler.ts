@@ -3,11 +3,11 @@ import { type Checkpoint, type Control, keys, scopeOf } from "../../core/handler
 import { Discovery, type DiscoveryDeps } from "./discovery.ts";
 import type { Versioned } from "./store.ts";
 import { takeTurn } from "./turn.ts";
-import { type Coroutine, type Leadership, TurnContext } from "./turn-context.ts";
+import { type Coroutine, type TermContext, TurnContext } from "./turn-context.ts";
 import { type TurnEnd, WorkQueue } from "./work-queue.ts";
 
 /** The most turns that begin in one cycle. Most turns only find that a log has no work. */
-const turnsMax = 64;
+const TURNS_MAX = 64;
 
 /** What a sleeping leader keeps for its next instance. */
 export interface SchedulerHints {
@@ -22,7 +22,7 @@ export interface SchedulerHints {
 /** Runs one handler in the logs of a shard, for one term. */
 export class Scheduler {
   readonly queue: WorkQueue;
-  readonly #leadership: Leadership;
+  readonly #leadership: TermContext;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
   #handler: Declaration;
   #discovery: Discovery;
@@ -31,7 +31,7 @@ export class Scheduler {
   #storedIndex: number;
 
   constructor(
-    leadership: Leadership,
+    leadership: TermContext,
     handler: Declaration,
     control: Versioned<Control>,
     hints: SchedulerHints | undefined,
@@ -90,7 +90,7 @@ export class Scheduler {
     if (!this.#followControl()) return false;
     if (this.#discovery.revisitAt <= this.#leadership.deps.host.now()) this.#findEvicted();
     this.#discovery.step();
-    for (let begun = 0; begun < turnsMax; begun += 1) {
+    for (let begun = 0; begun < TURNS_MAX; begun += 1) {
       const item = this.queue.take();
       if (item === null) break;
       const turn = new TurnContext(this.#leadership, this.handler, item);

@@ -1,5 +1,5 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import { firstControl, type Source } from "../../core/handlers/plan.ts";
+import { firstControl, type HandlerSource } from "../../core/handlers/plan.ts";
 import {
   blankCursor,
   type Control,
@@ -118,7 +118,7 @@ export class HandlerStore {
   }
 
   /** Null: the view has no such log. In the archive, its `seek` finds only the beginning of a segment. */
-  source(handler: Declaration, name: string, view: LogView): Source | null {
+  source(handler: Declaration, name: string, view: LogView): HandlerSource | null {
     const control = this.control(handler.name)?.value;
     const incarnation = view.incarnation(name);
     if (control === undefined || incarnation === null) return null;

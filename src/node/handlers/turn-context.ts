@@ -1,5 +1,5 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import type { Source } from "../../core/handlers/plan.ts";
+import type { HandlerSource } from "../../core/handlers/plan.ts";
 import type { ResultContext } from "../../core/handlers/results.ts";
 import { type Cursor, keys } from "../../core/handlers/state.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
@@ -13,7 +13,7 @@ import type { WorkItem } from "./work-queue.ts";
 export type Coroutine<T> = Generator<void, T, void>;
 
 /** What the turns of all handlers share in one term. */
-export interface Leadership {
+export interface TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   /** How many calls the node may still make in this invocation. */
@@ -27,7 +27,7 @@ export interface Leadership {
 }
 
 /** A call that is shorter than this keeps its shard awake, ms. */
-const shortCallMs = 2_000;
+const SHORT_CALL_MS = 2_000;
 
 /** What the steps of one turn have in common: its log, and the ways in which it waits. */
 export class TurnContext {
@@ -35,11 +35,11 @@ export class TurnContext {
   readonly store: HandlerStore;
   readonly handler: Declaration;
   readonly item: WorkItem;
-  readonly #leadership: Leadership;
+  readonly #leadership: TermContext;
   /** The calls in flight. `beganAt` is on the clock of consensus, `endsAt` in ms since the epoch. */
   #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
-  constructor(leadership: Leadership, handler: Declaration, item: WorkItem) {
+  constructor(leadership: TermContext, handler: Declaration, item: WorkItem) {
     this.deps = leadership.deps;
     this.store = leadership.store;
     this.handler = handler;
@@ -50,7 +50,7 @@ export class TurnContext {
   /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. */
   get dueAt(): number {
     const calls = this.#calls;
-    return calls !== null && this.deps.now() - calls.beganAt >= shortCallMs ? calls.endsAt : 0;
+    return calls !== null && this.deps.now() - calls.beganAt >= SHORT_CALL_MS ? calls.endsAt : 0;
   }
 
   get cursor() {
@@ -58,13 +58,13 @@ export class TurnContext {
   }
 
   /** The log as far as it is committed. Null: there is none in this shard. */
-  source(): Source | null {
+  source(): HandlerSource | null {
     const { storage, raft } = this.deps;
     if (!this.store.owns(this.item.log)) return null;
     return this.store.source(this.handler, this.item.log, storage.view(raft.state.commitIndex));
   }
 
-  resultContext(source: Source): ResultContext {
+  resultContext(source: HandlerSource): ResultContext {
     const { host, raft } = this.deps;
     return {
       ...source,

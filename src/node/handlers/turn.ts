@@ -11,7 +11,7 @@ import {
   invocationMs,
   TIME_SLICE_MS,
 } from "../../core/handlers/invocation.ts";
-import { nextStep, type Source, type Step, secretOf } from "../../core/handlers/plan.ts";
+import { type HandlerSource, nextStep, type PlannedStep, secretOf } from "../../core/handlers/plan.ts";
 import {
   afterGap,
   afterInvocation,
@@ -26,7 +26,7 @@ import { type Cursor, keys, LETTERS_MAX, type Letter, letterPrefix } from "../..
 import { isInForce } from "../../core/log/metadata.ts";
 import { sliceBatch } from "../../core/log/records.ts";
 import { type StoredBatch, toSeq } from "../../core/log/types.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import { DELIVERY_MS } from "../host.ts";
 import { isFault, StorageError } from "../storage/contract.ts";
@@ -35,23 +35,23 @@ import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
 /** The stored bytes of an invocation's records, unless a single append was larger. */
-const batchBytesMax = 262_144;
+const BATCH_BYTES_MAX = 262_144;
 
 /** The records of an invocation while the speed of its handler is unknown, or low. */
-const batchSizeMin = 100;
+const BATCH_SIZE_MIN = 100;
 
 /** The most dead letters from one invocation. They must fit into the cursor's entry. */
-const skipsMax = 16;
+const SKIPS_MAX = 16;
 
 /** How long a busy shard leaves a delivered outbox in its cursor, ms. The next result removes it for free. */
-const lingerMs = 500;
+const LINGER_MS = 500;
 
 /** The delay after a failure that no cursor notes, ms. */
-const unavailableMs = 5_000;
+const UNAVAILABLE_MS = 5_000;
 
 const later = ({ deps }: TurnContext): TurnEnd => ({
-  until: deps.host.now() + unavailableMs,
-  ms: unavailableMs,
+  until: deps.host.now() + UNAVAILABLE_MS,
+  ms: UNAVAILABLE_MS,
 });
 
 export function* takeTurn(turn: TurnContext): Coroutine<TurnEnd> {
@@ -112,7 +112,7 @@ function* work(turn: TurnContext): Coroutine<TurnEnd> {
 function* rest(turn: TurnContext, { outbox }: Cursor, end: TurnEnd): Coroutine<TurnEnd> {
   turn.item.isInDoubt = false;
   if (outbox === null) return end;
-  const delay = { until: outbox.decidedAt + lingerMs, ms: lingerMs };
+  const delay = { until: outbox.decidedAt + LINGER_MS, ms: LINGER_MS };
   if (end === "idle" && isInForce(delay, turn.deps.host.now())) return delay;
   yield* turn.update(withoutOutbox);
   return end;
@@ -120,19 +120,23 @@ function* rest(turn: TurnContext, { outbox }: Cursor, end: TurnEnd): Coroutine<T
 
 const withoutOutbox = (cursor: Cursor): Cursor => ({ ...cursor, outbox: null });
 
-function* invoke(turn: TurnContext, source: Source, step: Step & { kind: "invoke" }): Coroutine<TurnEnd> {
+function* invoke(
+  turn: TurnContext,
+  source: HandlerSource,
+  step: PlannedStep & { kind: "invoke" },
+): Coroutine<TurnEnd> {
   const { handler, item, store } = turn;
   const { cursor, until } = step;
   const { position } = cursor;
   const room = handler.onFailure === "stop" ? 0 : LETTERS_MAX - store.openLetters(handler.name);
-  const size = handler.form === "batch" ? Infinity : Math.max(batchSizeMin, item.batchSize);
+  const size = handler.form === "batch" ? Infinity : Math.max(BATCH_SIZE_MIN, item.batchSize);
   const invocation: Invocation = {
     handler: handler.name,
     log: item.log,
     batches: readRecords(turn, position, Math.min(until - position, size)),
     attempts: cursor.retry?.attempts ?? 0,
     emits: position >= cursor.emitsFrom,
-    skipsMax: Math.min(skipsMax, room),
+    skipsMax: Math.min(SKIPS_MAX, room),
     secret: secretOf(source),
   };
   const beganAt = turn.deps.now();
@@ -172,7 +176,7 @@ function* callRunner(turn: TurnContext, invocation: Invocation): Coroutine<Invoc
 /** Stores the next cursor, and delivers its outbox. What operators have asked for meanwhile stays. */
 function* decide(
   turn: TurnContext,
-  source: Source,
+  source: HandlerSource,
   rule: (context: ResultContext) => Cursor,
 ): Coroutine<TurnEnd> {
   const isStored = yield* turn.update((latest) => {
@@ -183,7 +187,7 @@ function* decide(
   return isStored ? yield* flush(turn, source) : "again";
 }
 
-function* flush(turn: TurnContext, source: Source): Coroutine<TurnEnd> {
+function* flush(turn: TurnContext, source: HandlerSource): Coroutine<TurnEnd> {
   const { outbox, position } = turn.cursor.value;
   if (outbox === null) return "again";
   const end = yield* deliver(turn, source, outbox);
@@ -197,7 +201,7 @@ function* flush(turn: TurnContext, source: Source): Coroutine<TurnEnd> {
 }
 
 /** Calls the handler for the next dead letter that an operator wants retried. */
-function* redrive(turn: TurnContext, source: Source, stored: Cursor): Coroutine<TurnEnd> {
+function* redrive(turn: TurnContext, source: HandlerSource, stored: Cursor): Coroutine<TurnEnd> {
   const { store, handler, item } = turn;
   const { after = "", last = "" } = stored.redrives[0] ?? {};
   const [id] = store.letterIds(handler.name, letterPrefix(item.log), 1, after);
@@ -219,14 +223,14 @@ function* redrive(turn: TurnContext, source: Source, stored: Cursor): Coroutine<
   return isStored ? yield* flush(turn, source) : "again";
 }
 
-const gone = "The record is no longer in its log, and was too large to copy. ";
+const GONE = "The record is no longer in its log, and was too large to copy. ";
 
 /** Null: the call was lost. */
-function* retryLetter(turn: TurnContext, source: Source, letter: Letter) {
+function* retryLetter(turn: TurnContext, source: HandlerSource, letter: Letter) {
   const { log, attempts, emits, timestamp } = letter;
   if (timestamp === null) return { error: letter.error };
   const batches = recordOf(turn, source, { ...letter, timestamp });
-  if (batches.length === 0) return { error: gone + letter.error.replace(gone, "") };
+  if (batches.length === 0) return { error: GONE + letter.error.replace(GONE, "") };
   const terms = { attempts, emits, skipsMax: 0, secret: secretOf(source) };
   const result = yield* callRunner(turn, { handler: turn.handler.name, log, batches, ...terms });
   if (result.kind === "lost") return null;
@@ -235,7 +239,7 @@ function* retryLetter(turn: TurnContext, source: Source, letter: Letter) {
 
 function recordOf(
   turn: TurnContext,
-  { incarnation, tail }: Source,
+  { incarnation, tail }: HandlerSource,
   { seq, timestamp, record }: Letter & { readonly timestamp: number },
 ): readonly StoredBatch[] {
   if (record !== null) return [{ start: toSeq(seq), count: 1, timestamp, records: record }];
@@ -247,7 +251,7 @@ function recordOf(
 function* forgetMoved({ store, handler, item }: TurnContext, { outbox }: Cursor): Coroutine<TurnEnd> {
   if (store.owns(item.log)) return "idle";
   if (outbox !== null) while (!store.write(keys.cursor(handler.name, item.log), null)) yield;
-  const ids = store.letterIds(handler.name, letterPrefix(item.log), skipsMax);
+  const ids = store.letterIds(handler.name, letterPrefix(item.log), SKIPS_MAX);
   for (const id of ids) while (!store.writeLetter(handler.name, id, null)) yield;
   return ids.length > 0 ? "again" : "idle";
 }
@@ -264,8 +268,8 @@ function readRecords(turn: TurnContext, seq: number, count: number): readonly St
 }
 
 /** Throws `BlocksMissing`, and `StorageError`. */
-function readPage({ deps, item }: TurnContext, from: PageStart, recordsMax: number): Page {
-  const query = { name: item.log, from, until: null, recordsMax, bytesMax: batchBytesMax };
+function readPage({ deps, item }: TurnContext, from: PageStart, recordsMax: number): PageResult {
+  const query = { name: item.log, from, until: null, recordsMax, bytesMax: BATCH_BYTES_MAX };
   const page = deps.replica.page(query, deps.raft.state.commitIndex);
   if (page instanceof BlocksMissing) throw page;
   if (page?.kind !== "page") throw new StorageError("unreadable", `${item.log} can't be read`);

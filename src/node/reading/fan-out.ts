@@ -4,11 +4,11 @@ import { advanced } from "../../core/soft-invariant.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
 import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
-import type { Page, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
+import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
 import { type WatchKey, watchKeyOf } from "./changes.ts";
-import type { LiveReader, Replica } from "./replica.ts";
+import type { LogSubscriber, Replica } from "./replica.ts";
 
 /** How readers are served. */
 export interface FanOutOptions {
@@ -22,16 +22,16 @@ export interface FanOutOptions {
 }
 
 /** The most pages of one round. */
-const roundPages = 64;
+const ROUND_PAGES = 64;
 /** The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other events. */
-const pauseMs = 2;
+const PAUSE_MS = 2;
 /** In a tenant's turn, a round ends once it has cost this much, ms. */
-const turnMs = 2;
+const TURN_MS = 2;
 
 /** The most pages that are kept from one round to the next. */
-const pagesMax = 16;
+const PAGES_MAX = 16;
 /** No pages are kept after a round that sent more bytes than this, because each page also holds its formatted text. */
-const keptBytesMax = 4_194_304;
+const KEPT_BYTES_MAX = 4_194_304;
 
 /** The pages and bytes that a round has sent so far, and what that has cost. */
 interface Sent {
@@ -54,17 +54,17 @@ export class FanOut {
   readonly #replica: () => Replica | null;
   readonly #host: Pick<Host, "now" | "after">;
   readonly #options: FanOutOptions;
-  readonly #byLog = new Map<WatchKey, Set<LiveReader>>();
+  readonly #byLog = new Map<WatchKey, Set<LogSubscriber>>();
   /** Readers whose log does not exist yet. */
-  readonly #early = new Set<LiveReader>();
+  readonly #early = new Set<LogSubscriber>();
   /** Readers that may have something to get, in the order in which they are served. */
-  readonly #due = new Set<LiveReader>();
+  readonly #due = new Set<LogSubscriber>();
   /** Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
-  readonly #throttled = new Map<string, Set<LiveReader>>();
+  readonly #throttled = new Map<string, Set<LogSubscriber>>();
   /** Readers that wait for a later index than this node has. */
-  readonly #ahead = new Set<LiveReader>();
+  readonly #ahead = new Set<LogSubscriber>();
   /** Readers that wait for the archive. */
-  readonly #fetching = new Set<LiveReader>();
+  readonly #fetching = new Set<LogSubscriber>();
   /** The readable index up to which readers were notified. */
   #notifiedIndex: Index = toIndex(0);
   /** The pages that were read as of `#pagesIndex`, by log and position. */
@@ -86,7 +86,7 @@ export class FanOut {
   readonly #readersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
 
   /** Adds a reader, or moves it to the end of the queue. It is served from the next `settled` on. */
-  join(reader: LiveReader): void {
+  join(reader: LogSubscriber): void {
     const log = watchKeyOf(reader.position);
     if (reader.position.log === MISSING_LOG) this.#early.add(reader);
     const others = this.#byLog.get(log) ?? new Set();
@@ -96,7 +96,7 @@ export class FanOut {
     this.#due.add(reader);
   }
 
-  leave(reader: LiveReader): void {
+  leave(reader: LogSubscriber): void {
     const log = watchKeyOf(reader.position);
     const others = this.#byLog.get(log);
     others?.delete(reader);
@@ -109,7 +109,7 @@ export class FanOut {
   }
 
   /** Gives `bytes` of credit, used from the next `settled` on. */
-  grant(reader: LiveReader, bytes: number): void {
+  grant(reader: LogSubscriber, bytes: number): void {
     const { position } = reader;
     reader.move({ ...position, credit: position.credit + bytes, stalledAt: null });
     this.#due.add(reader);
@@ -145,7 +145,7 @@ export class FanOut {
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null || this.#due.size === 0 || this.#isWaiting) return;
     // Never longer than the pause, even if the clock was set back.
-    const waitMs = pauseMs - Math.max(0, this.#host.now() - this.#roundAt);
+    const waitMs = PAUSE_MS - Math.max(0, this.#host.now() - this.#roundAt);
     if (waitMs > 0) {
       this.#wait(waitMs);
       return;
@@ -155,25 +155,25 @@ export class FanOut {
   }
 
   /** Runs a round, and returns the number of pages sent. A reader that needs another page goes to the end of the queue. */
-  #round(due: Set<LiveReader>, replica: Replica, index: Index): number {
-    if (index !== this.#pagesIndex || this.#pages.size > pagesMax) this.#pages.clear();
+  #round(due: Set<LogSubscriber>, replica: Replica, index: Index): number {
+    if (index !== this.#pagesIndex || this.#pages.size > PAGES_MAX) this.#pages.clear();
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
     const { limiter } = replica;
     const hasTurn = due !== this.#due;
     for (const reader of due) {
-      if (sent.pages >= roundPages || sent.bytes >= this.#options.roundBytes) break;
-      if (hasTurn && sent.costMs >= turnMs) break;
+      if (sent.pages >= ROUND_PAGES || sent.bytes >= this.#options.roundBytes) break;
+      if (hasTurn && sent.costMs >= TURN_MS) break;
       due.delete(reader);
       if (hasTurn || !limiter.mustWait(reader.tenant)) this.#serve(reader, replica, index, sent);
       else this.#throttledOf(reader.tenant, limiter).add(reader);
     }
     const isDone = due.size === 0 && (hasTurn || this.#throttled.size === 0);
-    if (isDone || sent.bytes > keptBytesMax) this.#pages.clear();
+    if (isDone || sent.bytes > KEPT_BYTES_MAX) this.#pages.clear();
     return sent.pages;
   }
 
-  #serve(reader: LiveReader, replica: Replica, index: Index, sent: Sent): void {
+  #serve(reader: LogSubscriber, replica: Replica, index: Index, sent: Sent): void {
     const { bytes } = sent;
     if (this.#mayRead(reader, replica, index)) {
       const page = this.#page(reader, replica, index);
@@ -189,7 +189,7 @@ export class FanOut {
   }
 
   /** Lets a reader follow the log that it has waited for. */
-  #attach(reader: LiveReader, { log, state }: Page, index: Index): void {
+  #attach(reader: LogSubscriber, { log, state }: PageResult, index: Index): void {
     // Readers renew a time to live, and learn of it when they begin. So this one must begin again.
     if (state.ttlS !== null) {
       this.#end(reader, { kind: "dropped" });
@@ -203,10 +203,10 @@ export class FanOut {
   /**
    * The readers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
    */
-  #throttledOf(tenant: string, limiter: RateLimiter): Set<LiveReader> {
+  #throttledOf(tenant: string, limiter: RateLimiter): Set<LogSubscriber> {
     const known = this.#throttled.get(tenant);
     if (known !== undefined) return known;
-    const throttled = new Set<LiveReader>();
+    const throttled = new Set<LogSubscriber>();
     const turn = (): void => {
       const replica = this.#replica();
       const index = replica?.readableIndex ?? null;
@@ -232,7 +232,7 @@ export class FanOut {
   }
 
   /** Whether a reader may be sent a page now. */
-  #mayRead(reader: LiveReader, replica: Replica, index: Index): boolean {
+  #mayRead(reader: LogSubscriber, replica: Replica, index: Index): boolean {
     const { position } = reader;
     const isAhead = position.minIndex > index;
     if (!isAhead && reader.credit > 0) return true;
@@ -243,7 +243,7 @@ export class FanOut {
   }
 
   /** Notes that a reader lacks credit, or drops it. This runs only when it has an update, so no timer keeps the object awake. */
-  #stall(reader: LiveReader): void {
+  #stall(reader: LogSubscriber): void {
     const { position } = reader;
     const now = this.#host.now();
     if (position.stalledAt === null) reader.move({ ...position, stalledAt: now });
@@ -252,7 +252,7 @@ export class FanOut {
 
   /** The next page of a reader. It is read only once for all readers at the same position. */
   #page(
-    { position, tenant }: LiveReader,
+    { position, tenant }: LogSubscriber,
     replica: Replica,
     index: Index,
   ): QueryResult | BlocksMissing | null {
@@ -271,7 +271,7 @@ export class FanOut {
   }
 
   /** Fetches the archived records that a reader needs next. It is due again once they are cached. */
-  #fetch(reader: LiveReader, replica: Replica, missing: BlocksMissing): void {
+  #fetch(reader: LogSubscriber, replica: Replica, missing: BlocksMissing): void {
     if (this.#fetching.has(reader)) return;
     this.#fetching.add(reader);
     replica.fetch(missing, {
@@ -289,7 +289,7 @@ export class FanOut {
     });
   }
 
-  #give(reader: LiveReader, result: QueryResult | null, sent: Sent): void {
+  #give(reader: LogSubscriber, result: QueryResult | null, sent: Sent): void {
     const { position } = reader;
     const why = endBefore(reader, result);
     if (why !== null || result?.kind !== "page") {
@@ -309,11 +309,11 @@ export class FanOut {
     else if (hasRecords && !result.complete) this.#due.add(reader);
   }
 
-  #isHere(reader: LiveReader): boolean {
+  #isHere(reader: LogSubscriber): boolean {
     return this.#byLog.get(watchKeyOf(reader.position))?.has(reader) === true;
   }
 
-  #end(reader: LiveReader, why: ReaderEnd): void {
+  #end(reader: LogSubscriber, why: ReaderEnd): void {
     this.leave(reader);
     reader.end(why);
   }
@@ -322,7 +322,7 @@ export class FanOut {
 /** The position after a page that took `bytes` of credit. */
 function positionAfter(
   { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: ReaderPosition,
-  { next }: Page,
+  { next }: PageResult,
   bytes: number,
 ): ReaderPosition {
   return {
@@ -335,7 +335,7 @@ function positionAfter(
 }
 
 /** Why the reader can't get more records; null: it can. */
-function endBefore({ position }: LiveReader, result: QueryResult | null): ReaderEnd | null {
+function endBefore({ position }: LogSubscriber, result: QueryResult | null): ReaderEnd | null {
   if (result === null) return { kind: "unreadable" };
   if (result.kind === "moved") return { kind: "moved" };
   if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };

@@ -15,11 +15,11 @@ import type {
   ExportedBatch,
   ExportQuery,
   LogEnds,
-  Logs,
   LogsQuery,
+  LogsResult,
   MetadataList,
-  Page,
   PageQuery,
+  PageResult,
   PageStart,
   PullQuery,
   Query,
@@ -28,7 +28,7 @@ import type {
   RowsQuery,
 } from "../../protocol/transport/requests.ts";
 import { BlockCache } from "../archive/block-cache.ts";
-import { BlocksMissing, endOf, lost, Reading } from "../archive/reading.ts";
+import { BlocksMissing, endOf, missingRecordError, Reading } from "../archive/reading.ts";
 import { usageOf } from "../requests/quotas.ts";
 import type { LogHead, MetadataRange, NameRange, PageLimits, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
@@ -163,7 +163,7 @@ function describe({ incarnation, tail: end }: LogHead): Description {
   return { kind: "description", name, log, tail, bytes: bytes - state.trimmedBytes, state, timestamp };
 }
 
-function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, slots: Slots): Logs {
+function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, slots: Slots): LogsResult {
   const { prefix, after, forksOf } = query;
   const limit = Math.min(query.limit, LOGS_MAX);
   const contains = query.contains.toLowerCase();
@@ -191,7 +191,7 @@ function forkNames(source: string, view: LogView, storage: Storage, upTo: Index)
 }
 
 /** The first log of a name begins at 0. So every position is 0 until then, and no reader skips a record. */
-function missingPage({ from }: PageQuery): Page {
+function missingPage({ from }: PageQuery): PageResult {
   const start = toSeq(0);
   return {
     kind: "page",
@@ -208,7 +208,7 @@ function missingPage({ from }: PageQuery): Page {
   };
 }
 
-function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Page {
+function page(query: PageQuery, incarnation: Incarnation, reading: Reading): PageResult {
   const { view } = reading;
   const { id: log, state } = incarnation;
   const { seq: tail, timestamp } = view.tail(log);
@@ -236,7 +236,7 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
  * The most records of an exported page. Each line repeats its producer, so a line can be hundreds of times as large as its
  * record.
  */
-const exportedRecordsMax = 5_000;
+const EXPORTED_RECORDS_MAX = 5_000;
 
 /** A page of an export. It reads one incarnation at a time: for a fork, its source first. */
 function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading): Exported {
@@ -247,7 +247,7 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading
   const [span] = spansOf(incarnation, view, from, tail);
   const none = { kind: "exported", log, from, next: tail, tail, batches: [] } as const;
   if (span === undefined) return none;
-  const bounds = { recordsMax: exportedRecordsMax, bytesMax: query.bytesMax };
+  const bounds = { recordsMax: EXPORTED_RECORDS_MAX, bytesMax: query.bytesMax };
   const range = { log: span.log, from, until: toSeq(span.until), ...bounds };
   const batches = reading.entries(range, span.archived).map((entry): ExportedBatch => {
     const logged = decodeLogEntry(entry.data);
@@ -256,7 +256,7 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading
   });
   return {
     ...none,
-    next: toSeq(Math.min(endOf(batches) ?? span.until, span.until, from + exportedRecordsMax)),
+    next: toSeq(Math.min(endOf(batches) ?? span.until, span.until, from + EXPORTED_RECORDS_MAX)),
     batches,
   };
 }
@@ -341,10 +341,10 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLim
 function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
   let next = from;
   for (const { start, count } of batches) {
-    if (start > next) throw lost(log, next);
+    if (start > next) throw missingRecordError(log, next);
     next = start + count;
   }
-  if (batches.length === 0) throw lost(log, from);
+  if (batches.length === 0) throw missingRecordError(log, from);
 }
 
 /** Records that a source appended after the fork do not belong to the fork. */

@@ -6,10 +6,10 @@ import type { Entry, Index, LogReader, Term } from "../../core/raft/types.ts";
 import { type Storage, takeWithin } from "../storage/contract.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
-const bytesMax = 1_048_576;
+const BYTES_MAX = 1_048_576;
 
 /** The same bound while a leader may still have to send the entries. It has room for two of the largest. */
-const unsentBytesMax = 4_194_304;
+const UNSENT_BYTES_MAX = 4_194_304;
 
 /**
  * The end of the log in memory, because the entries that were just written are sent to each peer next. Bounded in
@@ -40,11 +40,11 @@ export class RecentEntries implements LogReader {
    * entry back for each peer, and check it again.
    */
   shrink(sent: Index): void {
-    if (this.#bytes <= bytesMax) return;
+    if (this.#bytes <= BYTES_MAX) return;
     let bytes = 0;
     const cut = this.#entries.findLastIndex(({ index, data }) => {
       bytes += data.byteLength;
-      return bytes > (index > sent ? unsentBytesMax : bytesMax / 2);
+      return bytes > (index > sent ? UNSENT_BYTES_MAX : BYTES_MAX / 2);
     });
     if (cut !== -1) this.#keep(this.#entries.slice(cut + 1));
   }

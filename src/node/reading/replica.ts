@@ -5,7 +5,7 @@ import type { Index } from "../../core/raft/types.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
-import type { Page, PageQuery, Query, QueryResult } from "../../protocol/transport/requests.ts";
+import type { PageQuery, PageResult, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import { type BlocksMissing, Reading } from "../archive/reading.ts";
 import type { NodeDeps } from "../host.ts";
@@ -15,7 +15,7 @@ import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
 /** The most logs whose incarnation and tail are remembered for readers. */
-const rememberedMax = 100;
+const REMEMBERED_MAX = 100;
 
 /** Serves reads at once, from the node's own rows. */
 export class Replica {
@@ -101,7 +101,7 @@ export class Replica {
   /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and tail only once. */
   #reading(upTo: Index): Reading {
     if (this.#last?.upTo !== upTo) {
-      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#deps.storage, rememberedMax);
+      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#deps.storage, REMEMBERED_MAX);
       this.#last = { upTo, reading: new Reading(this.#deps.storage, this.#cache, upTo, view) };
     }
     return this.#last.reading;
@@ -114,17 +114,17 @@ export class Replica {
 }
 
 /** A reader that follows a log. */
-export interface LiveReader {
+export interface LogSubscriber {
   /** The tenant whose quota of the node's time the live reader uses. */
   readonly tenant: string;
   readonly position: ReaderPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
   readonly credit: number;
   /** If nothing may be sent to this live reader: who lacks credit. That is the live reader itself, or others on its connection. */
-  readonly heldUpBy: readonly LiveReader[];
+  readonly heldUpBy: readonly LogSubscriber[];
   /** Stores its new position. */
   move(position: ReaderPosition): void;
   /** Sends the records of a page, starting at the live reader's position. Returns the credit that this takes, bytes. */
-  send(page: Page): number;
+  send(page: PageResult): number;
   end(why: ReaderEnd): void;
 }

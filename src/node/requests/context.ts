@@ -149,7 +149,7 @@ function afterCommit(
  * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads. For `asker` and
  * `mayWrite` see `Raft.read`.
  */
-export function confirm(
+export function confirmLeadership(
   deps: MemberDeps,
   atLeast: Index,
   pending: Pick<PendingRequest, "answer">,

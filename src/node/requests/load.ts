@@ -6,7 +6,7 @@ import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
 /** The size of a waiting command without its records, bytes. */
-const overheadBytes = 256;
+const OVERHEAD_BYTES = 256;
 
 type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
 
@@ -115,7 +115,7 @@ function bytesOf(request: Request): number {
 }
 
 /** The bytes that a command counts as while it waits. */
-export const queuedBytesOf = (command: Command): number => overheadBytes + payloadBytes(command);
+export const queuedBytesOf = (command: Command): number => OVERHEAD_BYTES + payloadBytes(command);
 
 /** The bytes of the records or the metadata entry in a command. */
 export function payloadBytes(command: Command): number {

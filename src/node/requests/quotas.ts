@@ -29,16 +29,16 @@ import type { BackgroundTask } from "../tasks/task.ts";
 import { payloadBytes } from "./load.ts";
 
 /** The most names that one step counts. Meanwhile the node does nothing else. */
-const namesMax = 500;
+const NAMES_MAX = 500;
 
 /** What it costs to look at one fork, in rows. */
-const forkRows = 5;
+const FORK_ROWS = 5;
 
 /** The most tenants that are remembered. If there are more, all are forgotten. */
-const rememberedMax = 10_000;
+const REMEMBERED_MAX = 10_000;
 
 /** The most counts that outlast a sleep. Prefixes with more logs come first. */
-const hintedMax = 500;
+const HINTED_MAX = 500;
 
 /** The usage of a prefix, as far as it is counted. */
 interface Count extends Record<keyof Usage, number> {
@@ -81,7 +81,7 @@ export class Quotas implements BackgroundTask {
 
   sleep(): Hints {
     this.#review();
-    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, hintedMax) };
+    return { counts: [...this.#counts].sort(([, a], [, b]) => b.logs - a.logs).slice(0, HINTED_MAX) };
   }
 
   /**
@@ -189,7 +189,7 @@ export class Quotas implements BackgroundTask {
   #review(): void {
     const { currentTerm } = this.#deps.raft.state;
     for (const known of [this.#stored, this.#counts, this.#buckets])
-      if (currentTerm !== this.#term || known.size >= rememberedMax) known.clear();
+      if (currentTerm !== this.#term || known.size >= REMEMBERED_MAX) known.clear();
     this.#term = currentTerm;
   }
 }
@@ -236,12 +236,12 @@ export function usageOf(
   upTo: Index,
   slots = allSlots,
 ): UsagePart {
-  const range = { prefix, after, limit: namesMax, upTo };
+  const range = { prefix, after, limit: NAMES_MAX, upTo };
   const aliases = aliasesIn(range, storage);
   const found = storage.usages(range);
   // The part ends where the first of the lists is cut off.
   const lists = [found.map(({ incarnation }) => incarnation.name), aliases];
-  const [next = null] = lists.flatMap((names) => names[namesMax - 1] ?? []).sort(compareUtf8);
+  const [next = null] = lists.flatMap((names) => names[NAMES_MAX - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
   const usages = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
@@ -260,7 +260,7 @@ export function usageOf(
   }
   const rows = found.reduce(
     (sum, { metadataKeys }) => sum + 1 + metadataKeys,
-    aliases.length + needed.size * forkRows,
+    aliases.length + needed.size * FORK_ROWS,
   );
   return { kind: "usage", logs, bytes, rows, next };
 }
@@ -276,7 +276,7 @@ function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: In
   if (log === undefined) return 0;
   const prefix = keys.control("");
   let bytes = 0;
-  for (const control of storage.presentKeys({ log, prefix, after: null, limit: namesMax, upTo }))
+  for (const control of storage.presentKeys({ log, prefix, after: null, limit: NAMES_MAX, upTo }))
     for (const name of names) {
       const cursor = view.metadata(log, keys.cursor(control.slice(prefix.length), name));
       if (cursor !== null && decodeValue<Cursor>(cursor.value).outbox?.retry) bytes += cursor.value.length;

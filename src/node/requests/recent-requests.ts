@@ -4,7 +4,7 @@ import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
 /** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */
-const windowSize = 2_048;
+const WINDOW_SIZE = 2_048;
 
 /** A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the log. */
 type Remembered =
@@ -78,7 +78,7 @@ export class RecentRequests {
   }
 
   #remember(id: string, pending: PendingRequest, keep: (answer: Answer) => Remembered | null): void {
-    if (this.#newer.requests.size >= windowSize) [this.#older, this.#newer] = [this.#newer, newWindow()];
+    if (this.#newer.requests.size >= WINDOW_SIZE) [this.#older, this.#newer] = [this.#newer, newWindow()];
     const { requests } = this.#newer;
     requests.set(id, { pending });
     pending.atEnd((answer) => {

@@ -21,7 +21,7 @@ import type {
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { awaitEntry, confirm, failure } from "./context.ts";
+import { awaitEntry, confirmLeadership, failure } from "./context.ts";
 import { type Caller, type Expected, PendingRequest } from "./waiting.ts";
 
 /** A caller, and its part of the outcome. */
@@ -94,7 +94,7 @@ function serveAs(
   if (lack) return failAll(deps, lack, recipients);
   const answer = toAnswer(decision.outcome);
   for (const { pending } of recipients.map(({ caller }) => caller))
-    confirm(deps, lastIndex, pending, () => pending.answer(answer));
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
 }
 

@@ -4,15 +4,22 @@ import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
 import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type {
   Answer,
-  Page,
   PageQuery,
+  PageResult,
   QueryRequest,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import { watchKeyOf } from "../reading/changes.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { awaitTurn, confirm, failure, forward, type MemberRequest, type ServeContext } from "./context.ts";
+import {
+  awaitTurn,
+  confirmLeadership,
+  failure,
+  forward,
+  type MemberRequest,
+  type ServeContext,
+} from "./context.ts";
 import type { PendingRequest } from "./waiting.ts";
 
 type Asked = RequestHeader & QueryRequest;
@@ -38,7 +45,7 @@ export function serveQuery(deps: MemberDeps, request: Asked, context: ServeConte
     // entry after the snapshot, because compaction leaves the last entries.
     answerFrom(toIndex(Math.max(deps.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (deps.raft.state.role.name === "leader") {
-    confirm(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
+    confirmLeadership(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
   } else {
     const answer = (given: Answer): void => {
       // Another leader has replaced the entry that was to confirm the read.
@@ -123,13 +130,13 @@ function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): v
 /** With this many live readers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
 export const CROWD = 1_000;
 
-function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: Page): boolean {
+function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: PageResult): boolean {
   const missing = CROWD - replica.readersOf(log);
   return tails.size >= missing && tails.count((wait) => wait.log === log) >= missing;
 }
 
 /** Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is trimmed. */
-function mayWait({ from, waitMs, allowMissing }: PageQuery, page: Page): boolean {
+function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): boolean {
   // The new log may have a time to live that is shorter than this wait.
   if (allowMissing && !isMissing(page)) return false;
   const isMissed = from.at === "seq" && from.seq < page.from;
@@ -144,7 +151,7 @@ function awaitTail(
   deps: MemberDeps,
   request: Asked,
   query: PageQuery,
-  page: Page,
+  page: PageResult,
   pending: PendingRequest,
   empty: Answer,
 ): void {

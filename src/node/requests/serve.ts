@@ -1,6 +1,6 @@
 import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
-import type { MembersChange } from "../../core/raft/membership.ts";
+import type { ConfigurationChange } from "../../core/raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
 import type { HandlerRequest, IdleRequest } from "../../protocol/transport/handlers.ts";
 import type {
@@ -16,7 +16,7 @@ import type { MemberDeps } from "../wiring.ts";
 import {
   awaitEntry,
   awaitTurn,
-  confirm,
+  confirmLeadership,
   failure,
   forward,
   type LeaderRequest,
@@ -56,7 +56,7 @@ function serveLeader(deps: MemberDeps, { suspects }: RequestHeader, pending: Pen
   raft.tickForRequest(deps.now());
   if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
     raft.wake(deps.now());
-    confirm(deps, toIndex(0), pending, () => {});
+    confirmLeadership(deps, toIndex(0), pending, () => {});
   }
   detector.needLeader(suspects);
   detector.afterPing(() => {
@@ -77,7 +77,7 @@ function serveReadIndex(
   const next = toIndex(lastIndex + 1);
   const answerAt = (index: Index): Answer => ({ kind: "read-index", index });
   pending.ifCommitted = () => ({ index: next, term, answer: answerAt(next) });
-  confirm(deps, toIndex(0), pending, (index) => pending.answer(answerAt(index)), asker, mayWrite);
+  confirmLeadership(deps, toIndex(0), pending, (index) => pending.answer(answerAt(index)), asker, mayWrite);
 }
 
 /** Serves requests that only a leader can serve. */
@@ -126,7 +126,7 @@ function serveWrite(
   // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex)) {
-    confirm(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
     return;
   }
   const commands = request.kind === "command" ? [request.command] : request.commands;
@@ -168,7 +168,7 @@ function isInOrder(deps: MemberDeps, { id, after }: CommandsRequest, pending: Pe
 }
 
 /** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
-const wayMsMax = 60_000;
+const WAY_MS_MAX = 60_000;
 
 /** Whether the request does not say when it began, although a command needs that time because its log changed recently. */
 function lacksDate(
@@ -178,7 +178,7 @@ function lacksDate(
 ): boolean {
   if (beganAt !== null) return false;
   const now = host.now();
-  return commands.some((command) => isOvertaken(command, logs, now, now - wayMsMax));
+  return commands.some((command) => isOvertaken(command, logs, now, now - WAY_MS_MAX));
 }
 
 /** Whether a request must wake the shard. A node that is asleep answers local reads from its own committed rows. */
@@ -193,13 +193,13 @@ function serveTransfer(deps: MemberDeps, to: NodeId, pending: PendingRequest): v
 }
 
 /** Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that first. */
-function serveMembers(deps: MemberDeps, change: MembersChange, pending: PendingRequest): void {
+function serveMembers(deps: MemberDeps, change: ConfigurationChange, pending: PendingRequest): void {
   const begun = deps.raft.changeMembers(change, deps.now());
   const { configuration, configurationIndex, lastIndex } = deps.raft.state;
   if (begun === "not-leader") pending.answer(failure(deps, begun));
   else if (typeof begun === "string") {
     const refused = { kind: "members-refused", reason: begun, configuration, configurationIndex } as const;
-    confirm(deps, lastIndex, pending, () => pending.answer(refused));
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(refused));
   } else {
     const answer = { kind: "members", configuration, configurationIndex } as const;
     awaitEntry(deps, begun.index, begun.term, answer, pending);
@@ -219,7 +219,7 @@ function serveSplit(deps: MemberDeps, { cancel }: SplitRequest, pending: Pending
   const answer: Answer =
     typeof at === "number" ? { kind: "split", at } : { kind: "split-refused", reason: at };
   if (lastIndex > before) awaitEntry(deps, lastIndex, currentTerm, answer, pending);
-  else confirm(deps, lastIndex, pending, () => pending.answer(answer));
+  else confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
 }
 
 /** An operation may take several entries, and an election may keep only the first ones. */
@@ -231,13 +231,13 @@ function serveHandler(deps: MemberDeps, request: HandlerRequest, pending: Pendin
   pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
   const fail = (): void => pending.answer(pending.ifLate());
   if (answer === null) fail();
-  else confirm(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
+  else confirmLeadership(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
 }
 
 /** The wait begins like a linearizable read, so it covers every record that was acknowledged before. */
 function serveIdle(deps: MemberDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
   const { raft, host, handlers } = deps;
-  confirm(deps, raft.state.lastIndex, pending, () => {
+  confirmLeadership(deps, raft.state.lastIndex, pending, () => {
     pending.ifLate = () => ({ kind: "idle", state: "busy" });
     pending.atEnd(host.after(waitMs, () => pending.answer(pending.ifLate())));
     pending.atEnd(handlers.whenIdle((answer) => pending.answer(answer ?? failure(deps, "not-leader"))));

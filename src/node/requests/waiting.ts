@@ -201,7 +201,7 @@ interface Deps extends NodeDeps {
  * this node already holds, the node asks the leader for a read index. That round tells the leader of the readers, and this node
  * of the commit.
  */
-export class Readers {
+export class WaitingReaders {
   readonly #deps: Deps;
   /** Whether live readers follow logs here. */
   #isFollowed = false;

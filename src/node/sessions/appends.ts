@@ -1,5 +1,5 @@
 import crc32c from "crc-32/crc32c.js";
-import type { Appended } from "../../core/log/outcome.ts";
+import type { AppendOutcome } from "../../core/log/outcome.ts";
 import { appendCommand } from "../../core/log/state.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import type { AppendMessage } from "../../protocol/sessions/input.ts";
@@ -8,7 +8,7 @@ import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../../protocol/transport/requests.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { queuedBytesOf } from "../requests/load.ts";
-import { type AskableNode, answered, isUndone, mayHaveHappened, patienceMs, retryMs } from "./ask.ts";
+import { type AskableNode, answered, isUndone, mayHaveHappened, PATIENCE_MS, RETRY_MS } from "./ask.ts";
 import { FirstBatches } from "./first-batches.ts";
 
 /** Appends after all earlier appends of the session to the same log. Throws the problems of the batch, refusals and failures. */
@@ -16,7 +16,7 @@ export async function appendInOrder(
   queue: AppendQueue,
   message: AppendMessage,
   cluster: string,
-): Promise<Appended> {
+): Promise<AppendOutcome> {
   const { contentType, ...batch } = message.batch();
   const command = appendCommand(message.log, batch, {
     contentType,
@@ -45,21 +45,21 @@ interface Waiting {
  * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as many new appends.
  * Without the wait, the first of them would go alone, and a call costs more than the appends in it.
  */
-const gatherMs = 1;
+const GATHER_MS = 1;
 
 /**
  * The most bytes in one call, unless its first append alone is larger. A larger call could use up the bytes that tenants share.
  */
-const callBytesMax = 2_097_152;
+const CALL_BYTES_MAX = 2_097_152;
 
 /** The most calls for one log that are in flight. A leader sends no more messages than that to a peer without an answer. */
-const callsMax = 8;
+const CALLS_MAX = 8;
 
 /** How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up all calls with one append each. */
-const pipelineMs = 8;
+const PIPELINE_MS = 8;
 
 /** A call that takes longer has waited for something else than the distance, ms. */
-const callMsMax = 400;
+const CALL_MS_MAX = 400;
 
 type Answered = Waiting & { readonly answer: AppendAnswer };
 
@@ -131,7 +131,7 @@ export class AppendQueue {
     this.#logs.set(log, pipeline);
     while (waiting.length + calls.length > 0) {
       const [oldest] = calls;
-      if (oldest === undefined && this.#together > 1) await this.#node.pause(gatherMs);
+      if (oldest === undefined && this.#together > 1) await this.#node.pause(GATHER_MS);
       const results =
         oldest === undefined ? null : await Promise.race([oldest.results, this.#nextCallDue(pipeline)]);
       if (results === null)
@@ -153,13 +153,13 @@ export class AppendQueue {
     const { waiting, calls } = pipeline;
     const hasRoom = (): boolean => {
       const all = [...calls.flatMap(({ appends }) => appends), ...waiting];
-      return calls.length < callsMax && fitting(all) === all.length;
+      return calls.length < CALLS_MAX && fitting(all) === all.length;
     };
     return new Promise((resolve) => {
       pipeline.onAdded = () => {
         pipeline.onAdded = () => {};
         const waitedMs = Math.max(0, this.#node.now() - (waiting[0]?.at ?? 0));
-        const gapMs = Math.max(pipelineMs, this.#lastCall.ms / (callsMax - 1));
+        const gapMs = Math.max(PIPELINE_MS, this.#lastCall.ms / (CALLS_MAX - 1));
         void this.#node.pause(Math.max(0, gapMs - waitedMs)).then(() => hasRoom() && resolve(null));
       };
       if (waiting.length > 0) pipeline.onAdded();
@@ -176,7 +176,7 @@ export class AppendQueue {
       try {
         const sentAt = this.#node.now();
         const asked = this.#refusal(log) ?? (await this.#node.ask(request));
-        this.#lastCall.ms = Math.min(callMsMax, this.#node.now() - sentAt);
+        this.#lastCall.ms = Math.min(CALL_MS_MAX, this.#node.now() - sentAt);
         const results = appends.map((one, nth) => ({ ...one, answer: answerIn(asked, nth) }));
         if (results.some(({ answer }) => saysMoved(answer))) this.#noteMoved(log);
         return results;
@@ -199,7 +199,7 @@ export class AppendQueue {
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
-    const deadline = node.now() + patienceMs;
+    const deadline = node.now() + PATIENCE_MS;
     for (;;) {
       const results = (await Promise.all(pipeline.calls.splice(0).map((call) => call.results))).flat();
       const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(results);
@@ -208,7 +208,7 @@ export class AppendQueue {
       const [first] = again;
       if (first === undefined) return;
       if (first.answer.kind !== "failure" || first.answer.reason !== "out-of-order")
-        await node.pause(retryMs);
+        await node.pause(RETRY_MS);
       this.#send(pipeline, again);
     }
   }
@@ -254,7 +254,7 @@ function fitting(waiting: readonly Waiting[]): number {
   let bytes = 0;
   const beyond = waiting.findIndex(({ command }) => {
     bytes += queuedBytesOf(command);
-    return bytes > callBytesMax;
+    return bytes > CALL_BYTES_MAX;
   });
   return beyond === -1 ? waiting.length : Math.max(1, beyond);
 }

@@ -6,7 +6,7 @@ import { type AnswerOf, isMissing } from "../../protocol/transport/answers.ts";
 import { type Answer, type Failure, isFailure, type Request } from "../../protocol/transport/requests.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import { found } from "../../routing/context.ts";
-import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
+import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
 
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
@@ -71,19 +71,19 @@ export function mayHaveHappened(answer: Answer): boolean {
 }
 
 /** How long to look for a leader, ms: an election may be in progress. */
-export const patienceMs = 10_000;
-export const retryMs = 50;
+export const PATIENCE_MS = 10_000;
+export const RETRY_MS = 50;
 
 /**
  * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the next heartbeat. Asks
  * again only if the request had no effect.
  */
 async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
-  const deadline = node.now() + patienceMs;
+  const deadline = node.now() + PATIENCE_MS;
   for (;;) {
     const answer = await node.ask(request);
     if (!isUndone(answer) || node.now() >= deadline) return answer;
-    await node.pause(retryMs);
+    await node.pause(RETRY_MS);
   }
 }
 
@@ -107,7 +107,7 @@ export async function openReader(
   const asked = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
   const answer = answered(await askWithRetries(node, asked), cluster);
   const page = found(answer, name);
-  assertWithin(from, page, name);
+  assertInRange(from, page, name);
   const { ttlS, expiresAt } = page.state;
   if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
   return positionAt(name, { page, index: answer.index }, credit);

@@ -1,12 +1,12 @@
 import { softInvariant } from "../../core/soft-invariant.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
 import type { PermitPool } from "../../protocol/transport/rate-limiter.ts";
-import type { Page } from "../../protocol/transport/requests.ts";
+import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
-import type { LiveReader } from "../reading/replica.ts";
+import type { LogSubscriber } from "../reading/replica.ts";
 
 /**
  * The live readers of one session, by their client's numbers. They share a connection, so a reader beyond its credit can block them all.
@@ -60,14 +60,17 @@ export class SessionReaders {
    * `follow-refused` and `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
-    const refused = (detail: string) => new Problem("follow-refused", detail);
+    const refused = (detail: string) => new ProblemError("follow-refused", detail);
     if (this.#readers.has(id) || this.#reserved.has(id)) throw refused(`The session has a reader ${id}.`);
     if (this.#readers.size + this.#reserved.size >= sessionLimits.readers)
       throw refused(`A session has at most ${sessionLimits.readers} live readers.`);
     if (!this.#mayHave(credit))
       throw refused(`The live readers of a session have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#permits.hasRoom(this.#session.tenant, 1))
-      throw new Problem("too-many-requests", "The node accepts no more live readers of this tenant now.");
+      throw new ProblemError(
+        "too-many-requests",
+        "The node accepts no more live readers of this tenant now.",
+      );
     this.#reserved.set(id, credit);
     this.#permits.take(this.#session.tenant, 1);
     try {
@@ -148,7 +151,7 @@ export interface ReaderSession {
 }
 
 /** One live reader of a session. */
-export class SessionReader implements LiveReader {
+export class SessionReader implements LogSubscriber {
   /** The client's number for the reader. */
   readonly id: number;
   position: ReaderPosition;
@@ -184,7 +187,7 @@ export class SessionReader implements LiveReader {
     this.#session.save();
   }
 
-  send(page: Page): number {
+  send(page: PageResult): number {
     const { message, bytes } = this.#session.format.records(this.id, page);
     this.#siblings.served(this);
     this.#session.deliver(message);

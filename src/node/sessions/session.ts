@@ -1,6 +1,6 @@
 import { lowered } from "../../core/soft-invariant.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
-import { internalProblem, Problem, problemBody } from "../../protocol/http/problem.ts";
+import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";
 import { appendedJson } from "../../protocol/records/schemas.ts";
 import {
   type AppendMessage,
@@ -10,12 +10,12 @@ import {
   subjectOf,
 } from "../../protocol/sessions/input.ts";
 import {
+  encodeServerMessage,
   followingText,
   formats,
-  pongText,
+  PONG_TEXT,
   type ReaderFormat,
-  textOf,
-  welcomeText,
+  WELCOME_TEXT,
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
 import {
@@ -61,7 +61,7 @@ export interface SessionNode extends ShardNode {
 }
 
 /** The result of a request, and the function that tells its client. */
-interface Answer {
+interface PendingReply {
   /** The kind of the answer, or the name of the problem. */
   readonly outcome: string;
   /** The first record that was appended, or is sent. */
@@ -118,7 +118,7 @@ export class Session implements ReaderSession {
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
-    if (this.#fixed.kind === "session") this.#wire.send(welcomeText);
+    if (this.#fixed.kind === "session") this.#wire.send(WELCOME_TEXT);
     const [only] = this.#readers.saved();
     if (only === undefined) return;
     if (this.#fixed.kind === "follow") this.#wire.send(followingText(only.id, only));
@@ -175,7 +175,7 @@ export class Session implements ReaderSession {
   #read(text: string): void {
     const message = parseMessage(text, (values) => this.#node.charge(this.tenant, values * costMs.value));
     if (message === null) this.close(closeCodes.malformed, "the message does not belong to the protocol");
-    else if (message.kind === "ping") this.deliver(pongText);
+    else if (message.kind === "ping") this.deliver(PONG_TEXT);
     else if (message.kind !== "credit") this.#request(message, text.length);
     else if (!this.#readers.grant(message.reader, message.bytes))
       this.close(closeCodes.policy, "more credit than a session may have");
@@ -205,11 +205,13 @@ export class Session implements ReaderSession {
   async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
     const { prefix, traceparent } = this.#fixed;
     const beganAt = this.#node.now();
-    const { give, ...result } = await this.#serve(message, characters).catch((error: unknown): Answer => {
-      const problem = error instanceof Problem ? error : internalProblem(error);
-      const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
-      return { outcome: problem.kind, give: this.#saying(said) };
-    });
+    const { give, ...result } = await this.#serve(message, characters).catch(
+      (error: unknown): PendingReply => {
+        const problem = error instanceof ProblemError ? error : internalProblem(error);
+        const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
+        return { outcome: problem.kind, give: this.#saying(said) };
+      },
+    );
     const line = traceparent && requestLine(traceparent, message);
     if (line) this.#node.log({ ...line, ...result, duration_ms: this.#node.now() - beganAt });
     return give;
@@ -220,11 +222,11 @@ export class Session implements ReaderSession {
    * request's records in memory.
    */
   #saying(message: ServerMessage): () => void {
-    const text = textOf(message);
+    const text = encodeServerMessage(message);
     return () => this.deliver(text);
   }
 
-  async #serve(message: RequestMessage, characters: number): Promise<Answer> {
+  async #serve(message: RequestMessage, characters: number): Promise<PendingReply> {
     switch (message.kind) {
       case "append":
         return this.#append(message, characters);
@@ -237,7 +239,7 @@ export class Session implements ReaderSession {
     }
   }
 
-  async #append(message: AppendMessage, characters: number): Promise<Answer> {
+  async #append(message: AppendMessage, characters: number): Promise<PendingReply> {
     const { grant, cluster } = this.#fixed;
     assertAllowed(grant, "append", message.log);
     const { appendPermits } = this.#node;
@@ -252,7 +254,7 @@ export class Session implements ReaderSession {
     }
   }
 
-  async #follow(message: FollowMessage): Promise<Answer> {
+  async #follow(message: FollowMessage): Promise<PendingReply> {
     const { grant, cluster } = this.#fixed;
     const { reader: id, log, credit } = message;
     assertAllowed(grant, "read", log);
@@ -267,7 +269,7 @@ export class Session implements ReaderSession {
   #unfollow(id: number): void {
     this.#readers.end(id);
     this.save();
-    this.deliver(textOf({ kind: "unfollowed", reader: id }));
+    this.deliver(encodeServerMessage({ kind: "unfollowed", reader: id }));
   }
 
   /** Whether the token has expired. If so, this closes the session. */

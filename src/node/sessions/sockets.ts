@@ -1,6 +1,6 @@
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { pingText, pongText } from "../../protocol/sessions/messages.ts";
+import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
   closeCodes,
   decodeOpening,
@@ -28,7 +28,7 @@ export const SOCKETS_MAX = 10_000;
 export const LIVE_READERS_MAX = 20_000;
 
 /** The most characters of appends that a tenant has in flight, if it is alone. Each character takes several bytes of memory. */
-const charactersMax = 8_388_608;
+const CHARACTERS_MAX = 8_388_608;
 
 /**
  * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
@@ -38,10 +38,10 @@ const charactersMax = 8_388_608;
 const debtMsMax = { socket: 100, message: 500 };
 
 /** How late the alarm for expired tokens may be, ms: each alarm costs a write. */
-const expiryStepMs = 10_000;
+const EXPIRY_STEP_MS = 10_000;
 
 /** How long a request of a session to its node may take, ms. */
-const askTimeoutMs = 10_000;
+const ASK_TIMEOUT_MS = 10_000;
 
 /** What the sockets need from their object. */
 interface SocketDeps {
@@ -59,7 +59,7 @@ export class Sockets implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
-  readonly appendPermits = new PermitPool(charactersMax);
+  readonly appendPermits = new PermitPool(CHARACTERS_MAX);
   readonly unread: Unread<WebSocket>;
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
@@ -93,7 +93,7 @@ export class Sockets implements SessionNode {
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
       const answer = (given: Answer): void => resolve(answerTo(request, given));
-      this.guard(() => this.#deps.node.request(request, askTimeoutMs, true, answer));
+      this.guard(() => this.#deps.node.request(request, ASK_TIMEOUT_MS, true, answer));
     });
 
   readonly pause = (ms: number): Promise<void> =>
@@ -178,7 +178,7 @@ export class Sockets implements SessionNode {
     const { 0: client, 1: socket } = new WebSocketPair();
     const { state } = this.#deps;
     state.acceptWebSocket(socket);
-    state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(pingText, pongText));
+    state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING_TEXT, PONG_TEXT));
     const readers = position === null ? [] : [{ id: ONLY_READER, ...position }];
     this.#add(socket, { ...fixed, readers }).begin();
     const headers = protocol === null ? {} : { "Sec-WebSocket-Protocol": protocol };
@@ -215,7 +215,7 @@ export class Sockets implements SessionNode {
       this.#firstExpiresAt = times.reduce((first, at) => Math.min(first, at), Number.POSITIVE_INFINITY);
     }
     if (this.#firstExpiresAt < Number.POSITIVE_INFINITY)
-      this.#deps.host.wakeAt(Math.ceil(this.#firstExpiresAt / expiryStepMs) * expiryStepMs);
+      this.#deps.host.wakeAt(Math.ceil(this.#firstExpiresAt / EXPIRY_STEP_MS) * EXPIRY_STEP_MS);
   }
 
   /** A removed node learns of no more commits, so its clients must continue at another node. */

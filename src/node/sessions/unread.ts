@@ -9,13 +9,13 @@ import type { Host } from "../host.ts";
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
 /** The memory that a waiting message takes in addition to its own bytes. */
-const messageBytes = 256;
+const MESSAGE_BYTES = 256;
 
 /** The pause between two polls of the sockets, ms. The runtime has no event for a buffer that drains. */
-const pollMs = 50;
+const POLL_MS = 50;
 
 /** The most sockets of a tenant that resume after one poll. Each costs the tenant time, even if no room is left for it. */
-const resumedMax = 256;
+const RESUMED_MAX = 256;
 
 /** A socket, as far as it is counted. */
 type CountedSocket = Pick<WebSocket, "send"> &
@@ -70,7 +70,7 @@ export class Unread<Socket extends CountedSocket> {
     const backlog = this.#backlogs.get(socket) ?? this.#begin(socket, tenant);
     backlog.sizes.push(size);
     backlog.bytes += size;
-    this.#pool.take(tenant, size + messageBytes);
+    this.#pool.take(tenant, size + MESSAGE_BYTES);
   }
 
   hasRoomForRecords(tenant: string): boolean {
@@ -95,7 +95,7 @@ export class Unread<Socket extends CountedSocket> {
   /** Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever others hold. */
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
-    if (Math.abs(this.#host.now() - this.#polledAt) >= pollMs) this.#poll();
+    if (Math.abs(this.#host.now() - this.#polledAt) >= POLL_MS) this.#poll();
     return this.#pool.heldBy(tenant) === 0 || this.#pool.hasRoom(tenant, spare + 1);
   }
 
@@ -130,14 +130,14 @@ export class Unread<Socket extends CountedSocket> {
       count += 1;
     }
     sizes.splice(0, count);
-    this.#pool.giveBack(tenant, bytes - backlog.bytes + count * messageBytes);
+    this.#pool.giveBack(tenant, bytes - backlog.bytes + count * MESSAGE_BYTES);
     if (sizes.length === 0) this.#backlogs.delete(socket);
   }
 
   #resumeLater(tenant: string): void {
-    this.#host.after(pollMs, () => {
+    this.#host.after(POLL_MS, () => {
       const waiting = this.#waiting.get(tenant) ?? new Set();
-      for (const resume of this.hasRoomForRecords(tenant) ? [...waiting].slice(0, resumedMax) : []) {
+      for (const resume of this.hasRoomForRecords(tenant) ? [...waiting].slice(0, RESUMED_MAX) : []) {
         waiting.delete(resume);
         resume();
       }

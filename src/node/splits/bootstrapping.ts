@@ -15,11 +15,11 @@ import { Load } from "../requests/load.ts";
 import type { Boot, Write } from "../storage/contract.ts";
 
 /** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
-const checkEveryTimeouts = 10;
+const CHECK_EVERY_TIMEOUTS = 10;
 /** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
-const retryPause = 1 / 10;
+const RETRY_PAUSE = 1 / 10;
 /** How many indexes an abandoned node removes in one step. */
-const removedMax = 2_000;
+const REMOVED_MAX = 2_000;
 
 /** A call that waits until the node has the rows up to `index`, or is initialized, or is abandoned. */
 interface Wait {
@@ -117,7 +117,7 @@ export class Bootstrapping {
   #pull(): void {
     if (this.state !== "pulling") return;
     const { electionTimeoutMs, heartbeatMs, appendBytesMax: bytesMax } = this.#options;
-    this.#host.wakeAt(this.#host.now() + checkEveryTimeouts * electionTimeoutMs);
+    this.#host.wakeAt(this.#host.now() + CHECK_EVERY_TIMEOUTS * electionTimeoutMs);
     const source = this.#sources[this.#misses % this.#sources.length];
     if (this.#isPulling || source === undefined) return;
     this.#isPulling = true;
@@ -137,7 +137,7 @@ export class Bootstrapping {
       this.#isPulling = false;
       const hasMore = this.#take(answer);
       if (hasMore) this.#pull();
-      else if (this.#waits.size > 0) this.#host.after(heartbeatMs * retryPause, () => this.#pull());
+      else if (this.#waits.size > 0) this.#host.after(heartbeatMs * RETRY_PAUSE, () => this.#pull());
     });
   }
 
@@ -200,7 +200,7 @@ export class Bootstrapping {
 
   /** Removes the newest rows, in one write with `hardState`. Sets the alarm for the other rows. */
   #removeRows(hardState: HardState | null): void {
-    this.upTo = toIndex(Math.max(0, this.upTo - removedMax));
+    this.upTo = toIndex(Math.max(0, this.upTo - REMOVED_MAX));
     this.#host.storage.write({
       ...snapshotTo(this.upTo, []),
       hardState,

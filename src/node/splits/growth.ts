@@ -9,20 +9,20 @@ import type { BackgroundTask } from "../tasks/task.ts";
 import type { Splitter } from "./splitter.ts";
 
 /** The load must be over its threshold in this many windows in a row. */
-const windows = 6;
+const WINDOWS = 6;
 /** After a split, the next one waits this many times `afterMs`. */
-const coolDown = 3;
+const COOL_DOWN = 3;
 /** A split helps only if each half has at least this share. */
-const shareMin = 0.25;
+const SHARE_MIN = 0.25;
 /** If a split would not help, the logs are weighed again once the storage has grown by this factor. */
-const weighAgainAt = 1.1;
+const WEIGH_AGAIN_AT = 1.1;
 /** The most logs that are weighed at a time. */
-const weighedMax = 500;
+const WEIGHED_MAX = 500;
 
 /** Writes or bytes, in the lower and in the upper half of the slots. */
 type Halves = [number, number];
 
-const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > shareMin * (lower + upper);
+const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > SHARE_MIN * (lower + upper);
 
 interface Hints {
   /** Since when the storage is over its threshold, and its size when a split would not have helped. */
@@ -72,7 +72,7 @@ export class Growth implements BackgroundTask {
   /** Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on its way. */
   get overload(): Overload | null {
     const { role, sleepState } = this.#deps.raft.state;
-    const isHot = this.#hotWindows >= windows && sleepState === null;
+    const isHot = this.#hotWindows >= WINDOWS && sleepState === null;
     if (role.name !== "leader" || !(isHot || this.#isLarge)) return null;
     const threshold = isHot ? "load" : "storage";
     if (!maySplit(this.#slots, this.#deps.options.split.shardsMax))
@@ -107,12 +107,12 @@ export class Growth implements BackgroundTask {
     // Each attempt is billed. So the pause doubles with each further split in a row that was cancelled.
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
-    const restMs = coolDown * afterMs * 2 ** Math.max(0, cancelled - 1);
+    const restMs = COOL_DOWN * afterMs * 2 ** Math.max(0, cancelled - 1);
     const isResting = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < restMs);
     const mayBegin = !isResting && maySplit(this.#slots, shardsMax);
-    const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * weighAgainAt;
+    const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * WEIGH_AGAIN_AT;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
-    return mayBegin && (this.#evenWindows >= windows || (isUnweighed && this.#weigh()));
+    return mayBegin && (this.#evenWindows >= WINDOWS || (isUnweighed && this.#weigh()));
   }
 
   get #slots(): Slots {
@@ -133,7 +133,7 @@ export class Growth implements BackgroundTask {
   #endWindow(): void {
     const now = this.#deps.now();
     const ms = now - this.#windowAt;
-    if (ms < this.#deps.options.split.afterMs / windows) return;
+    if (ms < this.#deps.options.split.afterMs / WINDOWS) return;
     const isHot = (this.#writes * 1_000) / ms > this.#deps.options.split.writesPerSecond;
     // The halves of the first hot window are not known, so only the later ones decide.
     const mayBeEven = this.#hotWindows === 0 || isEven(this.#halves);
@@ -150,11 +150,11 @@ export class Growth implements BackgroundTask {
     const upTo = raft.state.lastIndex;
     this.#weighing ??= { halves: [0, 0], after: null };
     const { halves, after } = this.#weighing;
-    const names = storage.names({ prefix: "", after, limit: weighedMax, upTo });
+    const names = storage.names({ prefix: "", after, limit: WEIGHED_MAX, upTo });
     for (const head of storage.heads(names, upTo))
       if (holds(this.#slots, head.incarnation))
         halves[this.#halfOf(head.incarnation)] += bytesInRows(head, storage.view(upTo));
-    this.#weighing = names.length < weighedMax ? null : { halves, after: names.at(-1) ?? null };
+    this.#weighing = names.length < WEIGHED_MAX ? null : { halves, after: names.at(-1) ?? null };
     if (this.#weighing !== null) return false;
     this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;
     return isEven(halves);

@@ -11,7 +11,7 @@ import type { Storage } from "../storage/contract.ts";
 import { toLogEntry } from "../storage/row.ts";
 
 /** The most rows of one pulled page. */
-const pulledRowsMax = 2_000;
+const PULLED_ROWS_MAX = 2_000;
 
 /** The system logs whose metadata entries a new shard inherits. */
 const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG];
@@ -107,7 +107,7 @@ export class Splits {
     if (after >= end || !mayGive) return { ...nothing, isOver: false };
     // The new node can't tell that a step is missing.
     this.#storage.steps();
-    const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, pulledRowsMax);
+    const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, PULLED_ROWS_MAX);
     const reached = rows.at(-1)?.index ?? end;
     const moving = { from: at, until: this.slotsAt(split.steps.planned).until };
     const entries = rows.filter(this.#isNeededIn(moving, upTo));

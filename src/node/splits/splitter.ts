@@ -1,8 +1,8 @@
 import { decide } from "../../core/log/decide.ts";
 import { deletion } from "../../core/log/decision.ts";
 import { SHARDS_LOG } from "../../core/log/limits.ts";
-import { clusterNameOf, holds, maySplit, middleOf, shardNameAt, shardsMax } from "../../core/log/slot.ts";
-import { encodePlan, encodeStep, NEVER, type Split, type Step, stepKey } from "../../core/log/splits.ts";
+import { clusterNameOf, holds, maySplit, middleOf, SHARDS_MAX, shardNameAt } from "../../core/log/slot.ts";
+import { encodePlan, encodeStep, NEVER, type Split, type SplitStep, stepKey } from "../../core/log/splits.ts";
 import { createCommand } from "../../core/log/state.ts";
 import type { Command } from "../../core/log/types.ts";
 import { bootstrapIdentity, isJoint, votersIn } from "../../core/raft/configuration.ts";
@@ -14,7 +14,7 @@ import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 /** The most logs that one step of the clearing looks at. */
-const clearedMax = 100;
+const CLEARED_MAX = 100;
 
 /** What the leader knows of a node of the new shard. Times are on the clock of consensus. */
 interface Target {
@@ -85,7 +85,7 @@ export class Splitter implements BackgroundTask {
     if (role.name !== "leader") return "not-leader";
     if (this.isBusy) return "split-in-progress";
     const slots = splits.slotsAt(lastIndex);
-    if (!maySplit(slots, shardsMax)) return "too-many-shards";
+    if (!maySplit(slots, SHARDS_MAX)) return "too-many-shards";
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-in-progress";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
@@ -155,7 +155,7 @@ export class Splitter implements BackgroundTask {
     return this.#write(split.at, step, encodeStep(first));
   }
 
-  #nextStep(split: Split, { peers, termStart }: Leader): Step | null {
+  #nextStep(split: Split, { peers, termStart }: Leader): SplitStep | null {
     const targets = this.#targets;
     if (split.steps.split !== NEVER)
       return targets.every((target) => this.#isBootstrapped(target)) ? "released" : null;
@@ -256,18 +256,18 @@ export class Splitter implements BackgroundTask {
     const { raft, storage, splits, host, enter, propose } = this.#deps;
     const { lastIndex: upTo, commitIndex } = raft.state;
     if (commitIndex < this.#clearedIndex) return;
-    const names = storage.names({ prefix: "", after: this.#clearedTo, limit: clearedMax, upTo });
+    const names = storage.names({ prefix: "", after: this.#clearedTo, limit: CLEARED_MAX, upTo });
     const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
     for (const head of storage.heads(names, upTo))
       if (!holds(slots, head.incarnation) && !propose(deletion({ ...head, view, now: host.now() }))) return;
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
     this.#clearedIndex = raft.state.lastIndex;
-    if (names.length < clearedMax) this.#write(at, "cleared");
-    if (names.length === clearedMax && this.#clearedIndex === commitIndex)
+    if (names.length < CLEARED_MAX) this.#write(at, "cleared");
+    if (names.length === CLEARED_MAX && this.#clearedIndex === commitIndex)
       host.after(0, () => enter(() => {}));
   }
 
-  #write(at: number, step: Step, value = encodeStep()): boolean {
+  #write(at: number, step: SplitStep, value = encodeStep()): boolean {
     const key = stepKey(at, step);
     return this.#carryOut({ kind: "metadata", name: SHARDS_LOG, key, value, expectedVersion: 0 });
   }

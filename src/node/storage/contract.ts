@@ -82,7 +82,7 @@ export interface Storage extends LogReader {
   /** Like `listMetadata`, but only the keys. */
   presentKeys(range: MetadataRange): readonly string[];
   /** The next rows that belong to any log, in order. */
-  changes(range: ChangeRange): readonly Change[];
+  changes(range: ChangeRange): readonly LogChange[];
   /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
   steps(): readonly MetadataEntry[];
   /**
@@ -142,7 +142,7 @@ export interface ChangeRange {
   readonly rescan: { readonly metadataOf: LogId | null } | null;
 }
 
-export interface Change {
+export interface LogChange {
   readonly index: Index;
   readonly log: LogId;
   /** Null unless the row sets or removes a metadata entry. */

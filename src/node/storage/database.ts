@@ -62,7 +62,7 @@ export const firstValue = <T extends SqlValue>(sql: Sql, query: string, ...bindi
 export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
 /** A row of ballast has at most this size, bytes. */
-const pieceBytesMax = 1_048_576;
+const PIECE_BYTES_MAX = 1_048_576;
 
 /** Whether the platform has refused a write, because the object or its account has no space. */
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
@@ -97,7 +97,7 @@ export class Ballast {
 
   /** Reserves `bytes`, a power of two, if the database has space for twice that much. Otherwise the ballast is dropped. */
   take(bytes: number): void {
-    const piece = Math.min(bytes, pieceBytesMax);
+    const piece = Math.min(bytes, PIECE_BYTES_MAX);
     // If an INSERT with SELECT finds no space, SQLite undoes only the statement. With VALUES it undoes the transaction, which
     // ends the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";

@@ -6,7 +6,7 @@ import { type Entry, type EntryKind, type Index, toIndex } from "../../core/raft
 import { StorageError } from "./contract.ts";
 
 /** `ENTRY_BYTES_MAX` bounds a batch. This bounds the rest of an entry, with a log's state at its limits. */
-const framingBytesMax = 20_000;
+const FRAMING_BYTES_MAX = 20_000;
 
 /** About the size of a row without the data of its entry, but with its index entries, bytes. */
 export const ROW_BYTES = 300;
@@ -48,7 +48,7 @@ function lastAfterSnapshot({ metadata, rows }: SnapshotWrite, lastIndex: number)
 
 /** The platform does not enforce its limit for a row everywhere, so it is checked here. */
 function assertFits({ index, data }: Entry): void {
-  if (data.length <= ENTRY_BYTES_MAX + framingBytesMax) return;
+  if (data.length <= ENTRY_BYTES_MAX + FRAMING_BYTES_MAX) return;
   throw new StorageError("misuse", `entry ${index} has ${data.length} bytes, too many for a row`, index);
 }
 
@@ -124,4 +124,4 @@ export function kindIn(isOne: (traits: RowTraits) => boolean): string {
 }
 
 /** A condition for the rows after which records of their own log may be obsolete. */
-export const isFreeing = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;
+export const IS_FREEING = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;

@@ -11,7 +11,7 @@ import { firstValue, type Sql } from "./database.ts";
  * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad checksum anywhere.
  * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
  */
-const node = `
+const NODE_TABLE = `
   CREATE TABLE node (
     one INTEGER PRIMARY KEY CHECK (one = 1),
     identity TEXT NOT NULL,
@@ -55,7 +55,7 @@ const node = `
  * - `run` and `producer_run` decide whether a row is in the last four indexes: see `sparse-index.ts`. Scans
  *   compare them, and SQLite reaches the first columns of a row fastest.
  */
-const entries = `
+const ENTRIES_TABLE = `
   CREATE TABLE entries (
     idx INTEGER PRIMARY KEY CHECK (idx > 0),
     run INTEGER,
@@ -105,19 +105,19 @@ const entries = `
  * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or space.
  * `producer_bytes` is what these rows count as in a quota.
  */
-const emptied =
+const EMPTIED_TABLE =
   "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
 
-const schemaVersion = `
+const VERSION_TABLE = `
   CREATE TABLE schema_version (version INTEGER NOT NULL) STRICT;
   INSERT INTO schema_version VALUES (0);
 `;
 
 /**
  * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17 before
- * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `entries`.
+ * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `ENTRIES_TABLE`.
  */
-const migrations: readonly string[] = [schemaVersion + node + entries + emptied];
+const migrations: readonly string[] = [VERSION_TABLE + NODE_TABLE + ENTRIES_TABLE + EMPTIED_TABLE];
 
 /** The value of the column `swept` for a row whose records are gone. */
 export const EMPTIED = 0;

@@ -24,7 +24,7 @@
 import type { LogId } from "../../core/log/types.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { Binding, Sql } from "./database.ts";
-import { type Columns, type Header, headerColumns, readHeader, readHeaders } from "./sqlite-header.ts";
+import { type Columns, HEADER_COLUMNS, type Header, readHeader, readHeaders } from "./sqlite-header.ts";
 
 /** How many Raft indexes a run covers after its first row. It bounds each scan, and is part of the format. */
 export const RUN_SPAN = 64;
@@ -59,7 +59,7 @@ export function chooseProducerRun(sql: Sql, row: Header, recent: readonly Header
   if (previous === undefined) return 0;
   const highest =
     previous.producer_run === 0
-      ? readHeader(sql, `WHERE idx = ${highestOfProducer(true, anyRow)}`, row.log, row.producer, 0, row.idx)
+      ? readHeader(sql, `WHERE idx = ${highestOfProducer(true, ANY_ROW)}`, row.log, row.producer, 0, row.idx)
       : previous;
   if (highest !== null && compareTuples(row, highest) <= 0) return 0;
   return runAfter(previous.producer_run, row.idx);
@@ -151,7 +151,7 @@ export const batchesFrom = (log: string, from: string, condition: string): strin
     ORDER BY start DESC LIMIT 1), 0)
   ORDER BY anchor.start, anchor.idx, it.idx`;
 
-const anyRow = "true";
+const ANY_ROW = "true";
 
 const isSameSeries = {
   run: "log = anchor.log AND key IS anchor.key AND removes IS anchor.removes",
@@ -173,7 +173,7 @@ const lastInRun = (column: RunColumn, upTo: string, condition: string): string =
     ORDER BY idx DESC LIMIT 1) END`;
 
 /** The index of a log's last batch up to `upTo`, or 0. `condition` may put an upper bound on its `start`. */
-export const lastBatchOf = (log: string, upTo: string, condition = anyRow): string => `
+export const lastBatchOf = (log: string, upTo: string, condition = ANY_ROW): string => `
   coalesce((
     SELECT coalesce(${lastInRun("run", upTo, condition)}, idx) FROM entries AS anchor
     WHERE ${isBatchAnchor(log)} AND +idx <= ${upTo} AND ${condition} ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
@@ -181,7 +181,7 @@ export const lastBatchOf = (log: string, upTo: string, condition = anyRow): stri
 /** The index of the last row up to `upTo` that sets a metadata key, or of the last that removes it; or 0. */
 export const lastChangeOfKey = (log: string, key: string, upTo: string, change: KeyChange): string => `
   coalesce((
-    SELECT ${lastInRun("run", upTo, anyRow)} FROM entries AS anchor
+    SELECT ${lastInRun("run", upTo, ANY_ROW)} FROM entries AS anchor
     WHERE ${isKeyAnchor(log, change)} AND key = ${key} AND idx <= ${upTo} ORDER BY idx DESC LIMIT 1), 0)`;
 
 /** The index of a metadata key's last row up to `upTo`, or 0. */
@@ -223,13 +223,13 @@ export interface ProducerRange {
 export function readHighestBatch(
   sql: Sql,
   { log, producer, after, upTo }: ProducerRange,
-  condition = anyRow,
+  condition = ANY_ROW,
   ...bindings: readonly Binding[]
 ): Header | null {
   const both = `
     WHERE idx = ${highestOfProducer(true, condition)}
-    UNION ALL SELECT ${headerColumns} FROM entries WHERE idx = ${highestOfProducer(false, condition)}`;
+    UNION ALL SELECT ${HEADER_COLUMNS} FROM entries WHERE idx = ${highestOfProducer(false, condition)}`;
   const candidates = readHeaders(sql, both, log, producer, after, upTo, ...bindings);
-  if (condition !== anyRow) for (const { idx } of candidates) checkRunsFrom(sql, idx);
+  if (condition !== ANY_ROW) for (const { idx } of candidates) checkRunsFrom(sql, idx);
   return candidates.sort((a, b) => compareTuples(a, b) || a.idx - b.idx).at(-1) ?? null;
 }

@@ -9,17 +9,17 @@ import { ROW_BYTES, type RowKind, traitsOf } from "./row.ts";
 import { chooseProducerRun, chooseRun, lastBatchOf, lastRowOfKey, RUN_GAP_MAX } from "./sparse-index.ts";
 import {
   type Columns,
+  HEADER_COLUMNS,
+  HEADER_LENGTH,
   type Header,
   hasIntactHeader,
-  headerColumns,
-  headerLength,
   insertRow,
   readHeaders,
   rowsOf,
 } from "./sqlite-header.ts";
 
 /** The columns that `toEntry` needs, in its order. */
-export const entryColumns = `${headerColumns}, data`;
+export const ENTRY_COLUMNS = `${HEADER_COLUMNS}, data`;
 
 /** Inserts entries. A row depends on the rows just before it, so their headers stay in memory. */
 export class EntryWriter {
@@ -54,26 +54,26 @@ export class EntryWriter {
   }
 }
 
-const lastBatch = `SELECT ${lastBatchOf("?1", "?2")}`;
+const LAST_BATCH = `SELECT ${lastBatchOf("?1", "?2")}`;
 
 function previousBatch(sql: Sql, row: Header, recent: readonly Header[]): Index | null {
   const previous = recent.findLast(({ log, count }) => log === row.log && count > 0);
-  return previous?.idx ?? firstValue<Index>(sql, lastBatch, row.log, row.idx);
+  return previous?.idx ?? firstValue<Index>(sql, LAST_BATCH, row.log, row.idx);
 }
 
 /**
  * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does, because a compaction costs
  * writes, and drops the trailing entries that slow followers need.
  */
-const obsoleteBytesMax = 262_144;
+const OBSOLETE_BYTES_MAX = 262_144;
 
 /** Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves the next compaction. */
 function countObsolete(sql: Sql, row: Columns, total: number): Columns {
   const obsolete = total + replacedBytes(sql, row);
-  return obsolete < obsoleteBytesMax ? { obsolete } : { frees: 1 };
+  return obsolete < OBSOLETE_BYTES_MAX ? { obsolete } : { frees: 1 };
 }
 
-const bytesOfKey = `
+const BYTES_OF_KEY = `
   SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries
   WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
@@ -82,7 +82,7 @@ function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = nul
   // States are small, so the size of the new one stands for that of the old one.
   if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
   if (key === null) return 0;
-  return firstValue<number>(sql, bytesOfKey, log, key, idx) ?? 0;
+  return firstValue<number>(sql, BYTES_OF_KEY, log, key, idx) ?? 0;
 }
 
 /** The columns that repeat values of the entry's data, so that logs can be found by them. */
@@ -134,7 +134,7 @@ export function readLastIndex(sql: Sql): number {
 
 /** The entries of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged row. */
 export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Entry[] {
-  return rowsOf(sql, `SELECT ${entryColumns} FROM entries ${clauses}`, ...bindings).map(toEntry);
+  return rowsOf(sql, `SELECT ${ENTRY_COLUMNS} FROM entries ${clauses}`, ...bindings).map(toEntry);
 }
 
 /**
@@ -152,11 +152,11 @@ export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, c
   return firstValue<Index>(sql, query, from, to, bytesMax, countMax) ?? to;
 }
 
-/** The entry of a row with `entryColumns`. Throws `StorageError` unless the row is as it was written. */
+/** The entry of a row with `ENTRY_COLUMNS`. Throws `StorageError` unless the row is as it was written. */
 export function toEntry(row: readonly SqlValue[]): Entry {
   const [index, term, kind, checksum] = row as [Index, number, RowKind, number];
   if (!hasIntactHeader(row)) throw damagedRow(index);
-  const data = new Uint8Array(row[headerLength] as ArrayBuffer);
+  const data = new Uint8Array(row[HEADER_LENGTH] as ArrayBuffer);
   const entry = { index, term, kind: traitsOf(kind).entry, data, checksum };
   if (!isIntact(entry)) throw damagedRow(index);
   return entry;

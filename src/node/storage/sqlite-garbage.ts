@@ -5,7 +5,7 @@ import type { LogView } from "../../core/log/view.ts";
 import { createEntry } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
-import { isFreeing, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
+import { IS_FREEING, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
 import { EMPTIED } from "./schema.ts";
 import {
   batchesFrom,
@@ -22,8 +22,8 @@ import {
 import { readEntries } from "./sqlite-entries.ts";
 import {
   type Columns,
+  HEADER_COLUMNS,
   type Header,
-  headerColumns,
   headerColumnsOf,
   readHeader,
   readHeaders,
@@ -59,7 +59,7 @@ interface ObsoleteRange {
 }
 
 /** Batches that end at or before the record ?3, up to the entry ?4. */
-const isObsolete = "anchor.start < ?3 AND it.start < ?3 AND it.start + it.count <= ?3 AND +it.idx <= ?4";
+const IS_OBSOLETE = "anchor.start < ?3 AND it.start < ?3 AND it.start + it.count <= ?3 AND +it.idx <= ?4";
 
 /** How many plain appends one search passes over. */
 const SKIPPED_ROWS_MAX = 256;
@@ -71,7 +71,7 @@ const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEG
  * A replaced state stays in its row if the row is at least this many times as large as the state. Rewriting a large batch costs
  * more than it saves.
  */
-const dataPerState = 16;
+const DATA_PER_STATE = 16;
 
 /**
  * The compacted rows of a node, up to `upTo`, with the operations that `removeObsoleteRows` needs. A method that takes `rowsMax`
@@ -165,7 +165,7 @@ export class CompactedRows {
    * limits. Null: the row is of another kind, or is not worth the work.
    */
   #withoutState(index: Index): Entry | null {
-    const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${dataPerState} * length(state)`;
+    const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${DATA_PER_STATE} * length(state)`;
     const [entry] = readEntries(this.#sql, `WHERE idx = ? AND ${isWorthIt}`, index);
     const logged = entry && toLogEntry(entry);
     if (entry === undefined || logged?.kind !== "alter" || logged.batch === null) return null;
@@ -224,7 +224,7 @@ export class CompactedRows {
 
   /** The oldest batches come first, because the times of a log never go back. */
   #deleteOld({ log, until, producersBefore }: ObsoleteRange, rowsMax: number): number {
-    const obsolete = batchesFrom("?2", "0", `${isObsolete} AND it.name IS NULL`);
+    const obsolete = batchesFrom("?2", "0", `${IS_OBSOLETE} AND it.name IS NULL`);
     const old = `FROM (SELECT it.idx, it.timestamp ${obsolete} ${limitTo(1)}) AS it WHERE timestamp < ?5`;
     return this.#removeFirst([old], rowsMax, log, bounded(until), this.#upTo, bounded(producersBefore));
   }
@@ -236,7 +236,7 @@ export class CompactedRows {
   #reduceNext({ log, until }: ObsoleteRange, rowsMax: number): number {
     const query = `
       SELECT ${headerColumnsOf("it")}
-      ${batchesFrom("?2", "?5", `${isObsolete} AND it.start >= ?5 AND it.count > 0`)} ${limitTo(1)}`;
+      ${batchesFrom("?2", "?5", `${IS_OBSOLETE} AND it.start >= ?5 AND it.count > 0`)} ${limitTo(1)}`;
     const from = readEmptied(this.#sql, log);
     const next = rowsOf(this.#sql, query, rowsMax, log, bounded(until), this.#upTo, from).map(toHeader);
     // A row with a state is handled only after a newer state has replaced that state.
@@ -334,7 +334,7 @@ export class CompactedRows {
   #delete(indexes: readonly Index[]): Map<Index, Promotion> {
     if (indexes.length === 0) return new Map();
     const query = `
-      DELETE FROM entries WHERE idx IN (SELECT value FROM json_each(?)) RETURNING ${headerColumns}`;
+      DELETE FROM entries WHERE idx IN (SELECT value FROM json_each(?)) RETURNING ${HEADER_COLUMNS}`;
     const removed = rowsOf(this.#sql, query, JSON.stringify(indexes)).map(toHeader);
     for (const { swept, producer } of removed)
       if (swept === EMPTIED && producer !== null) this.#producerGrowth -= producerBytes(producer);
@@ -347,11 +347,11 @@ const readEmptied = (sql: Sql, log: LogId): number =>
   firstValue<number>(sql, "SELECT until FROM emptied WHERE log = ?", log) ?? 0;
 
 /** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
-const logsMax = 1_000;
+const LOGS_MAX = 1_000;
 
 /** As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `collectedIndex` have no obsolete records left. */
 export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index, upTo: Index): number {
-  const query = `SELECT DISTINCT log FROM entries WHERE ${isFreeing} AND idx > ? AND idx <= ? LIMIT ${logsMax}`;
+  const query = `SELECT DISTINCT log FROM entries WHERE ${IS_FREEING} AND idx > ? AND idx <= ? LIMIT ${LOGS_MAX}`;
   return column<LogId>(sql, query, collectedIndex, upTo).reduce(
     (sum, log) => sum + obsoleteBytesOf(sql, view, log),
     0,

@@ -42,17 +42,17 @@ export interface Header {
 export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 
 /** The columns that `toHeader` needs, in its order. */
-export const headerColumns =
+export const HEADER_COLUMNS =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
   "producer_seq, source, until, swept, frees, obsolete, removes, previous, run, producer_run, state, header_checksum";
 
-/** `headerColumns` of one table in a join. */
-export const headerColumnsOf = (table: string): string => headerColumns.replace(/\w+/g, `${table}.$&`);
+/** `HEADER_COLUMNS` of one table in a join. */
+export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);
 
 /** The columns of a `Header` but `state`, which is a blob. */
-const scalars = headerColumns.split(", ").slice(0, -2) as readonly Exclude<keyof Header, "state">[];
+const scalars = HEADER_COLUMNS.split(", ").slice(0, -2) as readonly Exclude<keyof Header, "state">[];
 
-export const headerLength = scalars.length + 2;
+export const HEADER_LENGTH = scalars.length + 2;
 
 /** All checksums share this buffer: a new buffer costs more than the checksum. */
 const words = new Float64Array(32);
@@ -74,13 +74,13 @@ function checksumOf(values: readonly unknown[], state: Header["state"]): number 
   return checksumOfValues(values, scalars.length, state === null ? 0 : crc32c(new Uint8Array(state)));
 }
 
-/** Whether a row that begins with `headerColumns` has the header that was written. */
+/** Whether a row that begins with `HEADER_COLUMNS` has the header that was written. */
 export function hasIntactHeader(row: readonly SqlValue[]): boolean {
   const { length } = scalars;
   return checksumOf(row, row[length] as Header["state"]) === row[length + 1];
 }
 
-/** The header of a row that begins with `headerColumns`. Throws `StorageError` if it is damaged. */
+/** The header of a row that begins with `HEADER_COLUMNS`. Throws `StorageError` if it is damaged. */
 export function toHeader(row: readonly SqlValue[]): Header {
   if (!hasIntactHeader(row)) throw damagedRow(row[0] as Index);
   const header: Record<string, SqlValue | undefined> = { state: row[scalars.length] };
@@ -94,7 +94,7 @@ export const rowsOf = (sql: Sql, query: string, ...bindings: readonly Binding[])
 
 /** The headers of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged one. */
 export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header[] {
-  return rowsOf(sql, `SELECT ${headerColumns} FROM entries ${clauses}`, ...bindings).map(toHeader);
+  return rowsOf(sql, `SELECT ${HEADER_COLUMNS} FROM entries ${clauses}`, ...bindings).map(toHeader);
 }
 
 /** As `readHeaders`, for at most one row. */
@@ -110,7 +110,7 @@ function insertOf(row: readonly Binding[]): string {
   let insert = inserts.get(shape);
   if (insert === undefined) {
     const values = row.map((value) => (value === null ? "NULL" : "?"));
-    insert = `INSERT INTO entries (${headerColumns}, data) VALUES (${values})`;
+    insert = `INSERT INTO entries (${HEADER_COLUMNS}, data) VALUES (${values})`;
     inserts.set(shape, insert);
   }
   return insert;

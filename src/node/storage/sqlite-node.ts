@@ -4,17 +4,17 @@ import { type Boot, StorageError } from "./contract.ts";
 import type { Sql } from "./database.ts";
 import {
   checksumOfValues,
+  HEADER_COLUMNS,
   hasIntactHeader,
-  headerColumns,
   readHeaders,
   rowsOf,
   toHeader,
 } from "./sqlite-header.ts";
 
 /** How many of the last rows are checked at start. */
-const checkedRows = 256;
+const CHECKED_ROWS = 256;
 /** A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each request. */
-const checkedRowsAsleep = 8;
+const CHECKED_ROWS_ASLEEP = 8;
 
 /** The columns of the table `node` that its checksum covers. */
 interface NodeColumns {
@@ -134,7 +134,7 @@ function parseIdentity(json: string): Identity {
 
 /** The last entry of the log. If its header is damaged, the term of the row before it counts. */
 function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastIndex" | "lastTerm"> {
-  const query = `SELECT ${headerColumns} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
+  const query = `SELECT ${HEADER_COLUMNS} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
   const rows = rowsOf(sql, query, index);
   const [intact] = rows.filter(hasIntactHeader).map(toHeader);
   return { lastIndex: (rows[0]?.[0] as Index | undefined) ?? index, lastTerm: intact?.term ?? term };
@@ -147,7 +147,10 @@ function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastI
 function checkEnd(sql: Sql, { hardState, sleepState, snapshot, lastIndex, lastTerm }: Boot): void {
   if (lastTerm > hardState.currentTerm)
     throw damaged(`the last entry is of term ${lastTerm}, after the current one, ${hardState.currentTerm}`);
-  const after = Math.max(snapshot.index, lastIndex - (sleepState === null ? checkedRows : checkedRowsAsleep));
+  const after = Math.max(
+    snapshot.index,
+    lastIndex - (sleepState === null ? CHECKED_ROWS : CHECKED_ROWS_ASLEEP),
+  );
   const rows = readHeaders(sql, "WHERE idx > ? ORDER BY idx", after);
   const odd = rows.find(({ idx, term }, at) => {
     const before = rows[at - 1] ?? { idx: after, term: snapshot.term };

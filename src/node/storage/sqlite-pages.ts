@@ -18,7 +18,7 @@ export function readPage(sql: Sql, range: BatchRange): readonly Entry[] {
     bytes,
   }));
   if (page.length === 0) return [];
-  return rowsOf(sql, entriesByIndex, JSON.stringify(page.map(([index]) => index))).map(toEntry);
+  return rowsOf(sql, ENTRIES_BY_INDEX, JSON.stringify(page.map(([index]) => index))).map(toEntry);
 }
 
 type Size = [index: Index, start: number, count: number, bytes: number];
@@ -29,7 +29,7 @@ function* readSizes(sql: Sql, range: BatchRange): Iterable<Size> {
   let next: number = from;
   for (const end of [Math.min(until, from + recordsMax), until]) {
     while (next < end) {
-      const json = firstValue<string>(sql, sizesOfBatches, log, upTo, next, end, bytesMax);
+      const json = firstValue<string>(sql, SIZES_OF_BATCHES, log, upTo, next, end, bytesMax);
       const sizes = withRecordsFrom(sql, JSON.parse(json ?? "[]"), next);
       const newest = sizes.at(-1);
       if (newest === undefined) break;
@@ -51,31 +51,31 @@ function withRecordsFrom(sql: Sql, sizes: readonly Size[], from: number): Size[]
   return kept.sort(([a], [b]) => a - b);
 }
 
-const laterAnchors = `
+const LATER_ANCHORS = `
   FROM entries AS anchor WHERE ${isBatchAnchor("?1")} AND start > ?3 AND start < ?4 AND +idx <= ?2`;
 
 /** A few large batches can fill a page. So the walk starts at the first anchor beyond ?5 bytes, if there is one. */
-const anchorBeyondBytes = `
-  SELECT idx ${laterAnchors} AND bytes > ?5 + (SELECT bytes ${laterAnchors} ORDER BY start LIMIT 1)
+const ANCHOR_BEYOND_BYTES = `
+  SELECT idx ${LATER_ANCHORS} AND bytes > ?5 + (SELECT bytes ${LATER_ANCHORS} ORDER BY start LIMIT 1)
   ORDER BY start LIMIT 1`;
 
 /** Null if garbage collection has removed that row. The index then finds the one before it. */
-const linkedBatch = "SELECT idx FROM entries WHERE idx = page.previous AND log = ?1";
+const LINKED_BATCH = "SELECT idx FROM entries WHERE idx = page.previous AND log = ?1";
 
 /**
  * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON text
  * leaves SQLite faster than many rows do.
  */
-const sizesOfBatches = `
+const SIZES_OF_BATCHES = `
   WITH RECURSIVE page (idx, start, count, size, previous) AS (
     SELECT idx, start, count, length(data), previous FROM entries
-    WHERE idx = coalesce((${anchorBeyondBytes}), ${lastBatchOf("?1", "?2", "start < ?4")})
+    WHERE idx = coalesce((${ANCHOR_BEYOND_BYTES}), ${lastBatchOf("?1", "?2", "start < ?4")})
     UNION ALL
     SELECT it.idx, it.start, it.count, length(it.data), it.previous FROM page CROSS JOIN entries AS it
     WHERE page.start > ?3 AND +it.idx < page.idx
-      AND it.idx = coalesce((${linkedBatch}), ${lastBatchOf("?1", "?2", "start < page.start")}))
+      AND it.idx = coalesce((${LINKED_BATCH}), ${lastBatchOf("?1", "?2", "start < page.start")}))
   SELECT json_group_array(json_array(idx, start, count, size)) FROM page`;
 
-const entriesByIndex = `
+const ENTRIES_BY_INDEX = `
   SELECT ${headerColumnsOf("it")}, it.data
   FROM json_each(?) AS asked CROSS JOIN entries AS it ON it.idx = asked.value`;

@@ -5,15 +5,15 @@ import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts
 import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
 import type {
   BatchRange,
-  Change,
   ChangeRange,
+  LogChange,
   LogHead,
   LogUsage,
   MetadataRange,
   NameRange,
 } from "./contract.ts";
 import { column, firstValue, limitTo, type Sql } from "./database.ts";
-import { isFreeing, kindIn } from "./row.ts";
+import { IS_FREEING, kindIn } from "./row.ts";
 import {
   isKeyAnchor,
   isMetadataAnchor,
@@ -24,9 +24,9 @@ import {
   RUN_SPAN,
 } from "./sparse-index.ts";
 import {
+  HEADER_LENGTH,
   type Header,
   headerColumnsOf,
-  headerLength,
   readHeaders,
   rowsOf,
   toHeader,
@@ -34,19 +34,19 @@ import {
 import { readPage } from "./sqlite-pages.ts";
 import { readMetadata, SqliteView, toIncarnation, toTail } from "./sqlite-view.ts";
 
-const isBeginning = kindIn(({ effect }) => effect === "begins");
-const isEnd = kindIn(({ effect }) => effect === "ends");
-const isTouch = kindIn(({ touches }) => touches);
+const IS_BEGINNING = kindIn(({ effect }) => effect === "begins");
+const IS_END = kindIn(({ effect }) => effect === "ends");
+const IS_TOUCH = kindIn(({ touches }) => touches);
 
 /** Names with the prefix ?1, after ?2. UTF-8 has no byte FF, so they all sort before the prefix followed by that byte. */
-const isInRange = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND name <> ?2";
+const IS_IN_RANGE = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND name <> ?2";
 
 /** A condition for the row `made`: it is the newest row of its name, as of `upTo`. */
 const isNewest = (upTo: string): string =>
   `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = made.name AND idx > made.idx AND idx <= ${upTo})`;
 
 /** The headers of two rows: `made` has the state of an incarnation, and `last` its end. */
-const headColumns = ["made", "last"].map(headerColumnsOf).join();
+const HEAD_COLUMNS = ["made", "last"].map(headerColumnsOf).join();
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
@@ -88,7 +88,7 @@ export class SqliteReads {
     return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
   }
 
-  changes(range: ChangeRange): readonly Change[] {
+  changes(range: ChangeRange): readonly LogChange[] {
     const rows = range.rescan
       ? this.#rescan(range, range.rescan.metadataOf)
       : this.#next("+log IS NOT NULL", range);
@@ -122,7 +122,7 @@ export class SqliteReads {
   names({ prefix, after, limit, upTo }: NameRange): readonly string[] {
     const living = `
       AS made INDEXED BY entries_by_living_name
-      WHERE ${isInRange} AND kind <> 'delete' AND ${isNewest("?4")}
+      WHERE ${IS_IN_RANGE} AND kind <> 'delete' AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     return readHeaders(this.sql, living, prefix, after ?? "", limit, upTo).flatMap(({ name }) => name ?? []);
   }
@@ -131,7 +131,7 @@ export class SqliteReads {
     const forks = `
       AS made
       WHERE log IN (SELECT DISTINCT log FROM entries WHERE source = ?1 AND idx <= ?3 ORDER BY log DESC ${limitTo(2)})
-        AND name IS NOT NULL AND NOT ${isEnd} AND ${isNewest("?3")}`;
+        AND name IS NOT NULL AND NOT ${IS_END} AND ${isNewest("?3")}`;
     const states = readHeaders(this.sql, forks, source, limit, upTo);
     // There are at most `limit` names, so they are sorted here.
     return states.flatMap(({ name }) => name ?? []).sort();
@@ -143,14 +143,14 @@ export class SqliteReads {
    */
   heads(names: readonly string[], upTo: Index): readonly LogHead[] {
     const query = `
-      SELECT ${headColumns}
+      SELECT ${HEAD_COLUMNS}
       FROM json_each(?1) AS asked
       CROSS JOIN entries AS made ON made.idx = (
         SELECT idx FROM entries WHERE name = asked.value AND idx <= ?2 ORDER BY idx DESC LIMIT 1)
       CROSS JOIN entries AS last ON last.idx = ${lastRowOf("made.log", "?2")}`;
     return rowsOf(this.sql, query, JSON.stringify(names), upTo).map((row) => ({
       incarnation: toIncarnation(toHeader(row)),
-      tail: toTail(toHeader(row.slice(headerLength))),
+      tail: toTail(toHeader(row.slice(HEADER_LENGTH))),
     }));
   }
 
@@ -168,7 +168,7 @@ export class SqliteReads {
          WHERE idx = ${lastRowOfKey("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
         (SELECT producer_bytes FROM emptied WHERE log = made.log) AS producers,
         EXISTS (SELECT 1 FROM entries WHERE source = made.log AND idx <= ?4) AS forks
-      FROM entries AS made WHERE ${isInRange} AND ${isNewest("?4")}
+      FROM entries AS made WHERE ${IS_IN_RANGE} AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     const rows = this.sql
       .exec<{
@@ -190,19 +190,19 @@ export class SqliteReads {
   }
 
   touched(after: Index, upTo: Index): readonly LogId[] {
-    return this.#changed(after, upTo, isTouch);
+    return this.#changed(after, upTo, IS_TOUCH);
   }
 
   claimed(after: Index, upTo: Index): readonly string[] {
     const isAlias = "key IS NOT NULL AND log IN (SELECT log FROM entries WHERE name = ?3)";
     const query = `
       SELECT coalesce(key, name) FROM entries NOT INDEXED
-      WHERE idx > ?1 AND idx <= ?2 AND (${isBeginning} OR (${isAlias}))`;
+      WHERE idx > ?1 AND idx <= ?2 AND (${IS_BEGINNING} OR (${isAlias}))`;
     return column<string>(this.sql, query, after, upTo, ALIASES_LOG);
   }
 
   freed(after: Index, upTo: Index): readonly LogId[] {
-    return this.#changed(after, upTo, isFreeing);
+    return this.#changed(after, upTo, IS_FREEING);
   }
 
   /** The incarnations that have a row matching `isOfKind`. For each incarnation that began, also the previous incarnation of its name. */
@@ -211,7 +211,7 @@ export class SqliteReads {
       SELECT log FROM entries WHERE idx > ?1 AND idx <= ?2 AND ${isOfKind}
       UNION
       SELECT (SELECT log FROM entries WHERE name = made.name AND idx < made.idx ORDER BY idx DESC LIMIT 1)
-      FROM entries AS made WHERE idx > ?1 AND idx <= ?2 AND ${isBeginning}`;
+      FROM entries AS made WHERE idx > ?1 AND idx <= ?2 AND ${IS_BEGINNING}`;
     return column<LogId | null>(this.sql, query, after, upTo).filter((log) => log !== null);
   }
 

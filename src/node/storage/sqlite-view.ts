@@ -24,23 +24,23 @@ import {
   type ProducerRange,
   readHighestBatch,
 } from "./sparse-index.ts";
-import { entryColumns, readEntries, toEntry } from "./sqlite-entries.ts";
+import { ENTRY_COLUMNS, readEntries, toEntry } from "./sqlite-entries.ts";
 import {
+  HEADER_COLUMNS,
   type Header,
   hasIntactHeader,
-  headerColumns,
   readHeader,
   rowsOf,
   toHeader,
 } from "./sqlite-header.ts";
 
-const lastOfLog = `WHERE idx = ${lastRowOf("?1", "?2")}`;
+const LAST_OF_LOG = `WHERE idx = ${lastRowOf("?1", "?2")}`;
 
-const lastOfKey = `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
+const LAST_OF_KEY = `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
-const lastStartingBy = `WHERE idx = ${lastBatchOf("?1", "?3", "start <= ?2")}`;
+const LAST_STARTING_BY = `WHERE idx = ${lastBatchOf("?1", "?3", "start <= ?2")}`;
 
-const oldestBatch = `
+const OLDEST_BATCH = `
   WHERE idx = (SELECT it.idx ${batchesFrom("?1", "0", "it.count > 0 AND +it.idx <= ?2")} LIMIT 1)`;
 
 /** A view of the logs that reads only the rows up to `upTo`. */
@@ -68,7 +68,7 @@ export class SqliteView implements LogView {
   }
 
   forksOf(log: LogId): readonly LogId[] {
-    const query = `SELECT ${headerColumns} FROM entries WHERE source = ? AND idx <= ?`;
+    const query = `SELECT ${HEADER_COLUMNS} FROM entries WHERE source = ? AND idx <= ?`;
     const forks = new Set<LogId>();
     let damaged: SqlValue[] | undefined;
     // A log can have any number of forks, so their rows are checked one at a time, and not kept.
@@ -81,13 +81,13 @@ export class SqliteView implements LogView {
   }
 
   tail(log: LogId): Tail {
-    const last = readHeader(this.#sql, lastOfLog, log, this.#upTo);
+    const last = readHeader(this.#sql, LAST_OF_LOG, log, this.#upTo);
     if (last === null) throw new StorageError("misuse", `log ${log} does not exist`);
     return toTail(last);
   }
 
   batchAt(log: LogId, seq: number): BatchPosition | null {
-    const batch = readHeader(this.#sql, lastStartingBy, log, seq, this.#upTo);
+    const batch = readHeader(this.#sql, LAST_STARTING_BY, log, seq, this.#upTo);
     if (batch === null || seq >= batch.start + batch.count) {
       if (batch !== null) checkRunsFrom(this.#sql, batch.idx);
       return this.#segmentAt(log, seq);
@@ -130,18 +130,18 @@ export class SqliteView implements LogView {
   }
 
   oldestTombstone(log: LogId): ProducerBatch | null {
-    const header = readHeader(this.#sql, oldestBatch, log, this.#upTo);
+    const header = readHeader(this.#sql, OLDEST_BATCH, log, this.#upTo);
     return header?.swept === EMPTIED ? toProducerBatch(header) : null;
   }
 
   metadata(log: LogId, key: string): MetadataEntry | null {
-    const query = `SELECT ${entryColumns} FROM entries ${lastOfKey}`;
+    const query = `SELECT ${ENTRY_COLUMNS} FROM entries ${LAST_OF_KEY}`;
     const [row] = rowsOf(this.#sql, query, log, key, this.#upTo);
     return row === undefined ? null : toMetadataEntry(row);
   }
 
   metadataChangedAt(log: LogId, key: string): number {
-    return readHeader(this.#sql, lastOfKey, log, key, this.#upTo)?.timestamp ?? 0;
+    return readHeader(this.#sql, LAST_OF_KEY, log, key, this.#upTo)?.timestamp ?? 0;
   }
 }
 
@@ -170,7 +170,7 @@ function toProducerBatch(header: Header): ProducerBatch {
   return { index, term, epoch, seq, start, count, timestamp };
 }
 
-/** The metadata entry of a row with `entryColumns`. Null if the row removes it. */
+/** The metadata entry of a row with `ENTRY_COLUMNS`. Null if the row removes it. */
 function toMetadataEntry(row: readonly SqlValue[]): MetadataEntry | null {
   const { idx: version, key, timestamp } = toHeader(row);
   const value = toMetadataValue(toEntry(row));
@@ -207,6 +207,6 @@ function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: MetadataRange
       SELECT ${firstKey(compareUtf8(after ?? "", prefix) >= 0 ? "key > ?3" : "key >= ?2")}
       UNION ALL
       SELECT ${firstKey("key > found")} FROM keys WHERE found IS NOT NULL ${limitTo(4)})
-    SELECT ${entryColumns} FROM keys CROSS JOIN entries ON idx = ${lastRowOfKey("?1", "found", "?5")}`;
+    SELECT ${ENTRY_COLUMNS} FROM keys CROSS JOIN entries ON idx = ${lastRowOfKey("?1", "found", "?5")}`;
   return rowsOf(sql, query, log, prefix, after ?? "", limit, upTo);
 }

@@ -5,10 +5,10 @@ import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** How often a node checks for entries that call for compaction, ms. */
-const checkEveryMs = 10_000;
+const CHECK_EVERY_MS = 10_000;
 
 /** The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat interval. */
-const removalPause = 1 / 50;
+const REMOVAL_PAUSE = 1 / 50;
 
 /**
  * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded number of trailing
@@ -53,7 +53,7 @@ export class Compaction implements BackgroundTask {
     const { snapshot, lastIndex, sleepState } = this.#deps.raft.state;
     const isDue = now >= this.#checkAt || atOnce || isShort;
     if (sleepState !== null || !isDue) return;
-    this.#checkAt = now + checkEveryMs;
+    this.#checkAt = now + CHECK_EVERY_MS;
     // After half of a snapshot, obsolete rows stay until the snapshot index reaches `readableIndex`.
     const freeing = Math.max(
       snapshot.readableIndex,
@@ -107,7 +107,7 @@ export class Compaction implements BackgroundTask {
   #removeMoreSoon(): void {
     const { host, options, enter } = this.#deps;
     this.#isRemoving = true;
-    host.after(options.heartbeatMs * removalPause, () => {
+    host.after(options.heartbeatMs * REMOVAL_PAUSE, () => {
       this.#isRemoving = false;
       enter(() => {});
     });
@@ -124,7 +124,7 @@ export class Compaction implements BackgroundTask {
 }
 
 /** The number of parts in which the trailing entries are measured. They are cut only between two parts. */
-const parts = 8;
+const PARTS = 8;
 
 /**
  * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
@@ -137,7 +137,7 @@ export class TrailingEntries {
   #open = 0;
 
   constructor(bytesMax: number) {
-    this.#partBytes = bytesMax / parts;
+    this.#partBytes = bytesMax / PARTS;
   }
 
   /** Bytes in whole parts. */

@@ -3,9 +3,9 @@ import type { Index } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
 /** How many logs are checked in turn in one step. */
-const logsMax = 100;
+const LOGS_MAX = 100;
 /** How many logs are checked in turn in the first step after a sleep. */
-const logsAfterSleep = 8;
+const LOGS_AFTER_SLEEP = 8;
 
 interface ScanStep {
   /** Logs that are checked out of turn, because they have changed. */
@@ -42,9 +42,9 @@ export class LogScan {
     const after = this.#hasSlept ? this.#scannedTo : null;
     this.#hasSlept = false;
     this.#scannedTo = upTo;
-    if (after === null || upTo - after > logsMax) return { changed: [], limit: logsMax };
+    if (after === null || upTo - after > LOGS_MAX) return { changed: [], limit: LOGS_MAX };
     const view = this.#storage.view(upTo);
     const changed = this.#storage.touched(after, upTo).flatMap((log) => presentIncarnation(log, view) ?? []);
-    return { changed, limit: logsAfterSleep };
+    return { changed, limit: LOGS_AFTER_SLEEP };
   }
 }

@@ -7,7 +7,7 @@ import type { BackgroundTask } from "./task.ts";
 import { Writers } from "./writers.ts";
 
 /** The most entries that a successor may lack. A leadership transfer waits while it catches up. */
-const lagMax = 64;
+const LAG_MAX = 64;
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
 
@@ -67,7 +67,7 @@ export class Placement implements BackgroundTask {
     const { role, lastIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
     const progress = role.peers.get(to);
-    if (progress === undefined || lastIndex - progress.matchIndex > lagMax) return false;
+    if (progress === undefined || lastIndex - progress.matchIndex > LAG_MAX) return false;
     return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
   }
 

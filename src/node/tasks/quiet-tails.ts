@@ -4,10 +4,10 @@ import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
 /** The most tails in memory. */
-const tailsMax = 10_000;
+const TAILS_MAX = 10_000;
 
 /** To look through this many new entries costs about as much as to read one tail again. */
-const entriesPerTail = 20;
+const ENTRIES_PER_TAIL = 20;
 
 /**
  * The tails of logs that have not changed since a background task last checked them. Reading a tail scans
@@ -28,7 +28,7 @@ export class QuietTails {
   /** Forgets the logs that have changed up to `upTo`. Between two terms, entries may have been replaced. */
   advance(term: Term, upTo: Index): void {
     const entries = upTo - this.#upTo;
-    if (term !== this.#term || entries > entriesPerTail * this.#tails.size) this.#tails.clear();
+    if (term !== this.#term || entries > ENTRIES_PER_TAIL * this.#tails.size) this.#tails.clear();
     else if (entries > 0) for (const log of this.#storage.touched(this.#upTo, upTo)) this.#tails.delete(log);
     this.#term = term;
     this.#upTo = upTo;
@@ -37,7 +37,7 @@ export class QuietTails {
   /** `view` is as of the last `advance`. */
   get(log: LogId, view: LogView): Tail {
     const tail = this.#tails.get(log) ?? view.tail(log);
-    if (this.#tails.size < tailsMax) this.#tails.set(log, tail);
+    if (this.#tails.size < TAILS_MAX) this.#tails.set(log, tail);
     return tail;
   }
 }

@@ -1,12 +1,12 @@
 import { type Identity, isJoint, isMember } from "../../core/raft/configuration.ts";
-import { dueReplacement, type MembersChange } from "../../core/raft/membership.ts";
+import { type ConfigurationChange, dueReplacement } from "../../core/raft/membership.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { JoinRequest } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** The pause after an attempt is one election timeout, and doubles with each further attempt, at most this often. */
-const doublingsMax = 9;
+const DOUBLINGS_MAX = 9;
 
 /**
  * Lets a leader replace a member that says that it is damaged or has lost its storage (decision 30). It sets up a new node in the
@@ -50,8 +50,8 @@ export class Replacer implements BackgroundTask {
   #attempt(id: NodeId): void {
     const now = this.#deps.now();
     const { electionTimeoutMs } = this.#deps.raft.state.options;
-    const wasCalm = now - this.#dueAt > electionTimeoutMs * 2 ** doublingsMax;
-    this.#attempts = wasCalm ? 0 : Math.min(this.#attempts + 1, doublingsMax);
+    const wasCalm = now - this.#dueAt > electionTimeoutMs * 2 ** DOUBLINGS_MAX;
+    this.#attempts = wasCalm ? 0 : Math.min(this.#attempts + 1, DOUBLINGS_MAX);
     this.#dueAt = now + electionTimeoutMs * 2 ** this.#attempts;
     this.#setUp(id);
   }
@@ -108,7 +108,7 @@ export class Replacer implements BackgroundTask {
   }
 
   /** A refusal needs no handling: the member says its fault again at each heartbeat. */
-  #change(change: MembersChange): void {
+  #change(change: ConfigurationChange): void {
     const { raft, now, write } = this.#deps;
     raft.changeMembers(change, now());
     write();

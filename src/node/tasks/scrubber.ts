@@ -3,17 +3,17 @@ import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** The rows of one check in a quiet shard. */
-const rowsMin = 16;
+const ROWS_MIN = 16;
 /** The most rows of one check, and of one second. Faster heartbeats make the checks smaller. */
-const rowsMax = 1_024;
+const ROWS_MAX = 1_024;
 /** The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a thousandth of one written. */
-const rowsPerCommit = 8;
+const ROWS_PER_COMMIT = 8;
 /** The bytes of data that a check may read for each of its rows. A check has at least one row. */
-const bytesPerRow = 4_096;
+const BYTES_PER_ROW = 4_096;
 /** The rows of the first check after a sleep. Most wakes are for one request, and rows read are billed. */
-const rowsAfterSleep = 3;
+const ROWS_AFTER_SLEEP = 3;
 /** The time between two checks, in heartbeats. */
-const everyHeartbeats = 2;
+const EVERY_HEARTBEATS = 2;
 
 /**
  * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage in rows that nobody
@@ -40,17 +40,17 @@ export class Scrubber implements BackgroundTask {
     if (sleepState !== null || commitIndex === 0) return;
     const now = this.#deps.now();
     if (now < this.#dueAt) return;
-    this.#dueAt = now + everyHeartbeats * this.#deps.options.heartbeatMs;
+    this.#dueAt = now + EVERY_HEARTBEATS * this.#deps.options.heartbeatMs;
     this.#check(commitIndex);
   }
 
   #check(commitIndex: Index): void {
     const commits = commitIndex - (this.#last?.commitIndex ?? commitIndex);
-    const seconds = Math.min(1, (everyHeartbeats * this.#deps.options.heartbeatMs) / 1_000);
-    const rows = Math.max(rowsMin, Math.min(Math.floor(rowsMax * seconds), rowsPerCommit * commits));
+    const seconds = Math.min(1, (EVERY_HEARTBEATS * this.#deps.options.heartbeatMs) / 1_000);
+    const rows = Math.max(ROWS_MIN, Math.min(Math.floor(ROWS_MAX * seconds), ROWS_PER_COMMIT * commits));
     const after = this.#start(commitIndex);
-    const countMax = this.#hasSlept ? rowsAfterSleep : rows;
-    const checked = this.#deps.storage.check(after, this.#passEnd, rows * bytesPerRow, countMax);
+    const countMax = this.#hasSlept ? ROWS_AFTER_SLEEP : rows;
+    const checked = this.#deps.storage.check(after, this.#passEnd, rows * BYTES_PER_ROW, countMax);
     this.#hasSlept = false;
     this.#last = { checked, commitIndex };
   }

@@ -13,12 +13,12 @@ import { ROW_BYTES } from "../storage/row.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** The reserve's share of the storage. */
-const reserveShare = 0.25;
+const RESERVE_SHARE = 0.25;
 /** The largest reserve, bytes. It has space for entries in flight, and for entries that free storage. */
-const reserveBytesMax = 268_435_456;
+const RESERVE_BYTES_MAX = 268_435_456;
 
 /** Once a leader has freed this much, its exhausted peers may have space again, bytes. */
-const reliefBytes = 131_072;
+const RELIEF_BYTES = 131_072;
 
 interface Hints {
   /** The peers for which the platform had no more space. */
@@ -50,7 +50,7 @@ export class StorageLimit implements BackgroundTask {
   constructor({ raft, storage, host: { ballast }, options }: NodeDeps, hints: Hints) {
     this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
-    this.#reserveBytes = Math.min(options.storageBytesMax * reserveShare, reserveBytesMax);
+    this.#reserveBytes = Math.min(options.storageBytesMax * RESERVE_SHARE, RESERVE_BYTES_MAX);
     this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
     this.#keeper = ballast && new BallastKeeper(ballast, this.#reserveBytes);
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
@@ -90,7 +90,7 @@ export class StorageLimit implements BackgroundTask {
 
   /** The peers free the same rows as their leader, but their last answers don't show that. */
   sleep(): Hints {
-    if (this.#freedBytes >= reliefBytes) this.#exhausted.clear();
+    if (this.#freedBytes >= RELIEF_BYTES) this.#exhausted.clear();
     this.#freedBytes = 0;
     return { exhausted: [...this.#exhausted] };
   }
@@ -193,16 +193,16 @@ class Gauge {
 }
 
 /** The ballast's approximate size, as a share of the data. */
-const ballastShare = 1 / 8;
+const BALLAST_SHARE = 1 / 8;
 /** The smallest ballast, bytes. */
-const ballastBytesMin = 131_072;
+const BALLAST_BYTES_MIN = 131_072;
 /** Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be 1 MiB. */
-const batchSpaceBytes = 2_097_152;
+const BATCH_SPACE_BYTES = 2_097_152;
 /** The largest ballast, bytes: as much as a leader can have in flight. */
-const ballastBytesMax = 16_777_216;
+const BALLAST_BYTES_MAX = 16_777_216;
 
 /** How often a node without ballast checks whether the platform has space again, ms. */
-const retryMs = 60_000;
+const RETRY_MS = 60_000;
 
 /**
  * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then drops its ballast,
@@ -220,7 +220,7 @@ class BallastKeeper {
   /** The ballast is at most a quarter of `reserveBytes`. */
   constructor(ballast: Ballast, reserveBytes: number) {
     this.#ballast = ballast;
-    this.#bytesMax = Math.min(ballastBytesMax, reserveBytes / 4);
+    this.#bytesMax = Math.min(BALLAST_BYTES_MAX, reserveBytes / 4);
     this.#mustWait = ballast.wasFull;
     if (ballast.wasFull) ballast.drop();
     this.#held = ballast.read();
@@ -244,14 +244,14 @@ class BallastKeeper {
     if (this.#mustWait) this.#refused = { at: now, dataBytes };
     this.#mustWait = false;
     const enough = Math.max(
-      ballastBytesMin,
-      Math.min(batchSpaceBytes, 2 * dataBytes),
-      dataBytes * ballastShare,
+      BALLAST_BYTES_MIN,
+      Math.min(BATCH_SPACE_BYTES, 2 * dataBytes),
+      dataBytes * BALLAST_SHARE,
     );
     const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
     if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
     const refused = this.#refused;
-    if (refused !== null && now < refused.at + retryMs && dataBytes > refused.dataBytes - wanted)
+    if (refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted)
       return false;
     this.#ballast.take(wanted);
     this.#held = this.#ballast.read();

@@ -7,7 +7,7 @@ import { QuietTails } from "./quiet-tails.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /** How often a leader checks logs, ms. */
-const intervalMs = 1_000;
+const INTERVAL_MS = 1_000;
 
 interface Hints {
   /** The last entry that was checked, and the end of the pass. */
@@ -53,7 +53,7 @@ export class Sweeper implements BackgroundTask {
     const { role, lastIndex, sleepState } = raft.state;
     const now = this.#deps.now();
     if (role.name !== "leader" || sleepState !== null || now < this.#dueAt) return;
-    this.#dueAt = now + intervalMs;
+    this.#dueAt = now + INTERVAL_MS;
     if (this.#lastIndex >= this.#passEnd) {
       // Later changes wait for the next pass, so that busy logs do not delay quiet ones.
       this.#lastIndex = toIndex(0);

@@ -1,11 +1,11 @@
-import type { Limits } from "../../core/log/metadata.ts";
+import type { TenantLimits } from "../../core/log/metadata.ts";
 import * as z from "../http/zod.ts";
 
 const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).meta({ description });
 
 /** The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed. */
-export const limitsJson = z
+export const limitsSchema = z
   .strictObject({
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
     bytes: limit(
@@ -23,11 +23,11 @@ export const limitsJson = z
 export const limitsIn = ({
   appends_per_second: appendsPerSecond,
   ...rest
-}: z.output<typeof limitsJson>): Limits => ({ appendsPerSecond, ...rest });
+}: z.output<typeof limitsSchema>): TenantLimits => ({ appendsPerSecond, ...rest });
 
 /** The permissions in a signed token. */
 export const claims = z.object({
   actions: z.array(z.enum(["read", "append", "admin"])),
   prefix: z.string(),
-  limits: limitsJson.transform(limitsIn).exactOptional(),
+  limits: limitsSchema.transform(limitsIn).exactOptional(),
 });

@@ -1,5 +1,5 @@
-import type { Limits } from "../../core/log/metadata.ts";
-import { Problem } from "../http/problem.ts";
+import type { TenantLimits } from "../../core/log/metadata.ts";
+import { ProblemError } from "../http/problem.ts";
 
 /** What a caller may do, as a site's own `authorize` says it. */
 export interface Permissions {
@@ -13,13 +13,13 @@ export interface Permissions {
   /** When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end then. */
   readonly expiresAt?: number | null;
   /** What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
-  readonly limits?: Partial<Limits>;
+  readonly limits?: Partial<TenantLimits>;
 }
 
 export type Action = Permissions["actions"][number];
 
 /** The permissions of a caller: `actions`, on logs whose name begins with `prefix`. */
-export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: Limits };
+export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: TenantLimits };
 
 /** The permissions of an administrator. */
 export const everything: Grant = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
@@ -30,7 +30,7 @@ export function allows(grant: Grant, action: Action, log: string): boolean {
 
 /** Throws the problem `forbidden` unless the grant allows the action on this log. */
 export function assertAllowed(grant: Grant, action: Action, log: string): void {
-  if (!allows(grant, action, log)) throw new Problem("forbidden", whyForbidden(grant, action, log));
+  if (!allows(grant, action, log)) throw new ProblemError("forbidden", whyForbidden(grant, action, log));
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { Vars } from "../platform/vars.ts";
-import { Problem } from "./problem.ts";
+import { ProblemError } from "./problem.ts";
 
 /** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
-export const clusterNameRule = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
+export const CLUSTER_NAME_RULE = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
 
 const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER.trim() || "main";
 
@@ -13,7 +13,7 @@ const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER
 export function clusterNameFrom(env: Vars): string {
   const name = nameIn(env);
   if (clusterNamePattern.test(name)) return name;
-  throw new Problem("misconfigured", `TIMBERLINE_CLUSTER is "${name}"; it ${clusterNameRule}.`);
+  throw new ProblemError("misconfigured", `TIMBERLINE_CLUSTER is "${name}"; it ${CLUSTER_NAME_RULE}.`);
 }
 
 /**

@@ -1,4 +1,4 @@
-const pieceBytes = 65_536;
+const PIECE_BYTES = 65_536;
 const utf8 = new TextEncoder();
 const encoded = new Map<string, Uint8Array>();
 
@@ -17,8 +17,8 @@ export function inPieces(bytes: Uint8Array, before = ""): ReadableStream<Uint8Ar
   let at = 0;
   const pull = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
     if (at === 0 && before !== "") controller.enqueue(utf8.encode(before));
-    controller.enqueue(bytes.slice(at, at + pieceBytes));
-    at += pieceBytes;
+    controller.enqueue(bytes.slice(at, at + PIECE_BYTES));
+    at += PIECE_BYTES;
     if (at >= bytes.length) controller.close();
   };
   return new ReadableStream({ pull }, { highWaterMark: 0 });

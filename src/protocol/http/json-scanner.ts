@@ -3,55 +3,55 @@ import { HEADERS_MAX } from "../../core/log/limits.ts";
 /**
  * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the values can be stored as
  * they were sent. The scanner takes linear time, and builds no values. Each function named `…End` returns the position after its
- * part, or `none`.
+ * part, or `NONE`.
  */
 
 /**
  * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't
  * hold.
  */
-export const none = -1;
+export const NONE = -1;
 
 /** How deep a JSON value may be nested. */
 export const JSON_DEPTH_MAX = 128;
 
 /** Characters of JSON, as UTF-8 bytes. */
-export const quote = 0x22;
-export const comma = 0x2c;
-export const colon = 0x3a;
-export const openArray = 0x5b;
-export const closeArray = 0x5d;
-export const openObject = 0x7b;
-export const closeObject = 0x7d;
-export const backslash = 0x5c;
-const minus = 0x2d;
-const plus = 0x2b;
-const point = 0x2e;
-const zero = 0x30;
-const smallA = 0x61;
-const smallE = 0x65;
-const smallU = 0x75;
+export const QUOTE = 0x22;
+export const COMMA = 0x2c;
+export const COLON = 0x3a;
+export const OPEN_ARRAY = 0x5b;
+export const CLOSE_ARRAY = 0x5d;
+export const OPEN_OBJECT = 0x7b;
+export const CLOSE_OBJECT = 0x7d;
+export const BACKSLASH = 0x5c;
+const MINUS = 0x2d;
+const PLUS = 0x2b;
+const POINT = 0x2e;
+const ZERO = 0x30;
+const SMALL_A = 0x61;
+const SMALL_E = 0x65;
+const SMALL_U = 0x75;
 /** The letters that may follow a backslash, besides `u`. */
 const escapeLetters = Uint8Array.from('"\\/bfnrt', (letter) => letter.charCodeAt(0));
 
 /** 1 for each byte that stands for itself in a string: all but `"`, `\` and control characters. */
 const isPlain = Uint8Array.from({ length: 256 }, (_, byte) =>
-  byte < 0x20 || byte === quote || byte === backslash ? 0 : 1,
+  byte < 0x20 || byte === QUOTE || byte === BACKSLASH ? 0 : 1,
 );
 
 /** The end of any value. `depthMax` is how deep its arrays and objects may be nested. */
 export function valueEnd(bytes: Uint8Array, at: number, depthMax: number): number {
   switch (bytes[at]) {
-    case quote:
+    case QUOTE:
       return stringEnd(bytes, at);
-    case openObject:
+    case OPEN_OBJECT:
       return depthMax === 0
-        ? none
-        : partsEnd(bytes, at, closeObject, (part) => memberEnd(bytes, part, depthMax - 1));
-    case openArray:
+        ? NONE
+        : partsEnd(bytes, at, CLOSE_OBJECT, (part) => memberEnd(bytes, part, depthMax - 1));
+    case OPEN_ARRAY:
       return depthMax === 0
-        ? none
-        : partsEnd(bytes, at, closeArray, (part) => valueEnd(bytes, part, depthMax - 1));
+        ? NONE
+        : partsEnd(bytes, at, CLOSE_ARRAY, (part) => valueEnd(bytes, part, depthMax - 1));
     case 0x74:
       return literalEnd(bytes, at, "true");
     case 0x66:
@@ -67,10 +67,10 @@ export function stringEnd(bytes: Uint8Array, start: number): number {
   let at = start + 1;
   for (;;) {
     at = plainEnd(bytes, at);
-    if (bytes[at] === quote) return at + 1;
-    if (bytes[at] !== backslash) return none;
+    if (bytes[at] === QUOTE) return at + 1;
+    if (bytes[at] !== BACKSLASH) return NONE;
     at = escapeEnd(bytes, at);
-    if (at === none) return none;
+    if (at === NONE) return NONE;
   }
 }
 
@@ -98,20 +98,20 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
 function escapeEnd(bytes: Uint8Array, at: number): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
   const unit = codeUnitAt(bytes, at);
-  if (unit === none) return none;
+  if (unit === NONE) return NONE;
   if (unit < 0xd800 || unit > 0xdfff) return at + 6;
   const second = codeUnitAt(bytes, at + 6);
-  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : none;
+  return unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff ? at + 12 : NONE;
 }
 
-/** The number in the escape `\uXXXX` at `at`, or `none`. */
+/** The number in the escape `\uXXXX` at `at`, or `NONE`. */
 function codeUnitAt(bytes: Uint8Array, at: number): number {
-  if (bytes[at] !== backslash || bytes[at + 1] !== smallU) return none;
+  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== SMALL_U) return NONE;
   let unit = 0;
   for (let i = 2; i < 6; i += 1) {
     const byte = bytes[at + i] ?? 0;
-    if (!isHexDigit(byte)) return none;
-    unit = 16 * unit + (isDigit(byte) ? byte - zero : (byte | 0x20) - smallA + 10);
+    if (!isHexDigit(byte)) return NONE;
+    unit = 16 * unit + (isDigit(byte) ? byte - ZERO : (byte | 0x20) - SMALL_A + 10);
   }
   return unit;
 }
@@ -129,52 +129,52 @@ export function partsEnd(
   if (bytes[at] === close) return at + 1;
   for (;;) {
     at = partEnd(at);
-    if (at === none) return none;
+    if (at === NONE) return NONE;
     at = blanksEnd(bytes, at);
     if (bytes[at] === close) return at + 1;
-    if (bytes[at] !== comma) return none;
+    if (bytes[at] !== COMMA) return NONE;
     at = blanksEnd(bytes, at + 1);
   }
 }
 
 function memberEnd(bytes: Uint8Array, at: number, depthMax: number): number {
   const value = valueOfMember(bytes, at);
-  return value === none ? none : valueEnd(bytes, value, depthMax);
+  return value === NONE ? NONE : valueEnd(bytes, value, depthMax);
 }
 
 /** The start of a member's value. The member's name is at `at`. */
 export function valueOfMember(bytes: Uint8Array, at: number): number {
-  const nameEnd = bytes[at] === quote ? stringEnd(bytes, at) : none;
-  if (nameEnd === none) return none;
+  const nameEnd = bytes[at] === QUOTE ? stringEnd(bytes, at) : NONE;
+  if (nameEnd === NONE) return NONE;
   const middle = blanksEnd(bytes, nameEnd);
-  return bytes[middle] === colon ? blanksEnd(bytes, middle + 1) : none;
+  return bytes[middle] === COLON ? blanksEnd(bytes, middle + 1) : NONE;
 }
 
 function literalEnd(bytes: Uint8Array, at: number, literal: string): number {
-  for (let i = 1; i < literal.length; i += 1) if (bytes[at + i] !== literal.charCodeAt(i)) return none;
+  for (let i = 1; i < literal.length; i += 1) if (bytes[at + i] !== literal.charCodeAt(i)) return NONE;
   return at + literal.length;
 }
 
 function numberEnd(bytes: Uint8Array, start: number): number {
-  const whole = bytes[start] === minus ? start + 1 : start;
-  let at = bytes[whole] === zero ? whole + 1 : digitsEnd(bytes, whole);
-  if (at !== none && bytes[at] === point) at = digitsEnd(bytes, at + 1);
+  const whole = bytes[start] === MINUS ? start + 1 : start;
+  let at = bytes[whole] === ZERO ? whole + 1 : digitsEnd(bytes, whole);
+  if (at !== NONE && bytes[at] === POINT) at = digitsEnd(bytes, at + 1);
   // In ASCII, a letter's small form differs from the capital in this bit.
-  if (at === none || ((bytes[at] ?? 0) | 0x20) !== smallE) return at;
+  if (at === NONE || ((bytes[at] ?? 0) | 0x20) !== SMALL_E) return at;
   const sign = bytes[at + 1];
-  return digitsEnd(bytes, sign === plus || sign === minus ? at + 2 : at + 1);
+  return digitsEnd(bytes, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
 }
 
 /** The end of one or more digits. */
 function digitsEnd(bytes: Uint8Array, start: number): number {
   let at = start;
   while (isDigit(bytes[at] ?? 0)) at += 1;
-  return at === start ? none : at;
+  return at === start ? NONE : at;
 }
 
 const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
 const isHexDigit = (byte: number): boolean =>
-  isDigit(byte) || ((byte | 0x20) >= smallA && (byte | 0x20) <= 0x66);
+  isDigit(byte) || ((byte | 0x20) >= SMALL_A && (byte | 0x20) <= 0x66);
 
 /** The end of white space, which may be empty. */
 export function blanksEnd(bytes: Uint8Array, start: number): number {
@@ -188,7 +188,7 @@ const isBlank = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 
 /** Why the scanner refuses JSON that `JSON.parse` accepts, as the end of a sentence. */
-export const unscannable = `has a string that is not well-formed Unicode, or is nested deeper than ${JSON_DEPTH_MAX}`;
+export const UNSCANNABLE = `has a string that is not well-formed Unicode, or is nested deeper than ${JSON_DEPTH_MAX}`;
 
 export interface ScannedObject {
   /** Where the value of each member begins, by name. */
@@ -212,22 +212,22 @@ export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): Scan
 /** A value that is not an object has no members. */
 function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
   const starts = new Map<string, number>();
-  let fault = unscannable;
+  let fault = UNSCANNABLE;
   const note = (name: string, at: number): number => {
     if (!starts.has(name)) {
       starts.set(name, at);
       return valueEnd(bytes, at, JSON_DEPTH_MAX);
     }
     fault = `has ${JSON.stringify(name)} twice`;
-    return none;
+    return NONE;
   };
   const end =
-    bytes[start] === openObject ? membersEnd(bytes, start, note) : valueEnd(bytes, start, JSON_DEPTH_MAX);
+    bytes[start] === OPEN_OBJECT ? membersEnd(bytes, start, note) : valueEnd(bytes, start, JSON_DEPTH_MAX);
   const member = (name: string): Uint8Array | null => {
     const at = starts.get(name);
     return at === undefined ? null : bytes.subarray(at, valueEnd(bytes, at, JSON_DEPTH_MAX));
   };
-  return end === none ? fault : { starts, end, member };
+  return end === NONE ? fault : { starts, end, member };
 }
 
 /** The end of the object at `start`. `take` gets each member's name and the start of its value, and returns the value's end. */
@@ -236,9 +236,9 @@ export function membersEnd(
   start: number,
   take: (name: string, at: number) => number,
 ): number {
-  return partsEnd(bytes, start, closeObject, (at) => {
+  return partsEnd(bytes, start, CLOSE_OBJECT, (at) => {
     const value = valueOfMember(bytes, at);
-    return value === none ? none : take(JSON.parse(textOf(bytes, at, stringEnd(bytes, at))), value);
+    return value === NONE ? NONE : take(JSON.parse(textOf(bytes, at, stringEnd(bytes, at))), value);
   });
 }
 

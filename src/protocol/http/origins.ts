@@ -1,5 +1,5 @@
 import type { Vars } from "../platform/vars.ts";
-import { Problem } from "./problem.ts";
+import { ProblemError } from "./problem.ts";
 
 /** Web origins (RFC 6454) whose pages may use the API: all of them, or these. */
 export type Origins = "*" | ReadonlySet<string>;
@@ -26,7 +26,10 @@ function checked(entry: string): string {
   if (isOrigin(text)) return text;
   const origin = originIn(text);
   const how = origin === null ? "Write a list like https://app.example, or * alone." : `Write ${origin}.`;
-  throw new Problem("misconfigured", `TIMBERLINE_CORS_ORIGINS has "${text}", which is not an origin. ${how}`);
+  throw new ProblemError(
+    "misconfigured",
+    `TIMBERLINE_CORS_ORIGINS has "${text}", which is not an origin. ${how}`,
+  );
 }
 
 /** The origin of a URL, as a browser would send it, or null. Native apps have schemes of their own. */

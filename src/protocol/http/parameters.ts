@@ -5,8 +5,8 @@ import {
   TOKEN_LENGTH_MAX,
 } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
-import { clusterNamePattern, clusterNameRule } from "./cluster-name.ts";
-import { logNamePattern, segment } from "./log-name.ts";
+import { CLUSTER_NAME_RULE, clusterNamePattern } from "./cluster-name.ts";
+import { logNamePattern, NAME_PART } from "./log-name.ts";
 import { producerIdPattern } from "./producer-id.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
@@ -51,7 +51,7 @@ export const consumerName = z
   .string()
   .max(CONSUMER_NAME_LENGTH_MAX, `must have at most ${CONSUMER_NAME_LENGTH_MAX} characters`)
   .regex(
-    new RegExp(`^${segment}$`),
+    new RegExp(`^${NAME_PART}$`),
     "must be letters (a-z, A-Z), digits and ._~:-, beginning with a letter or digit",
   )
   .meta({ description: "The consumer's name.", example: "billing" });
@@ -68,7 +68,7 @@ export const leaseHolder = fencingToken;
 /** The name of a cluster. */
 export const clusterName = z
   .string()
-  .regex(clusterNamePattern, clusterNameRule)
+  .regex(clusterNamePattern, CLUSTER_NAME_RULE)
   .meta({ description: "The cluster's name.", example: "main" });
 
 /** The id of a shard: see `shardIdAt`. */

@@ -1,6 +1,6 @@
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
-import { backslash, colon, comma, openArray, openObject, quote } from "./json-scanner.ts";
-import { Problem } from "./problem.ts";
+import { BACKSLASH, COLON, COMMA, OPEN_ARRAY, OPEN_OBJECT, QUOTE } from "./json-scanner.ts";
+import { ProblemError } from "./problem.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -12,7 +12,7 @@ export function decodeText(bytes: Uint8Array): string {
   try {
     return jsonUtf8.decode(bytes);
   } catch (cause) {
-    throw new Problem("invalid-body", "The body is not valid UTF-8.", { cause });
+    throw new ProblemError("invalid-body", "The body is not valid UTF-8.", { cause });
   }
 }
 
@@ -30,7 +30,7 @@ export function isUtf8(bytes: Uint8Array): boolean {
  * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which
  * takes up to a hundred times the memory of its text. A batch within its limits has fewer such characters.
  */
-const delimitersMax = BATCH_BYTES_MAX;
+const DELIMITERS_MAX = BATCH_BYTES_MAX;
 
 /**
  * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem `invalid-body`, also if the
@@ -41,13 +41,13 @@ export function parseJson(
   called = "The body",
   members: Readonly<Record<string, number>> = {},
 ): unknown {
-  if (text.length > delimitersMax && delimitersIn(text) > delimitersMax)
-    throw new Problem("invalid-body", `${called} has too many values.`, { members });
+  if (text.length > DELIMITERS_MAX && delimitersIn(text) > DELIMITERS_MAX)
+    throw new ProblemError("invalid-body", `${called} has too many values.`, { members });
   try {
     return JSON.parse(text);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Problem("invalid-body", `${called} is not valid JSON: ${reason}`, { members, cause });
+    throw new ProblemError("invalid-body", `${called} is not valid JSON: ${reason}`, { members, cause });
   }
 }
 
@@ -57,9 +57,9 @@ export function delimitersIn(text: string): number {
   let isString = false;
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
-    if (code === quote) isString = !isString;
-    else if (isString && code === backslash) at += 1;
-    else if (!isString && (code === comma || code === colon || code === openArray || code === openObject))
+    if (code === QUOTE) isString = !isString;
+    else if (isString && code === BACKSLASH) at += 1;
+    else if (!isString && (code === COMMA || code === COLON || code === OPEN_ARRAY || code === OPEN_OBJECT))
       delimiters += 1;
   }
   return delimiters;

@@ -1,5 +1,5 @@
 /** One kind of problem, as it is documented at its `type`. */
-export interface ProblemKind {
+export interface ProblemDefinition {
   readonly status: number;
   readonly title: string;
   /** What the problem means, whether the request had an effect, and what to do. */
@@ -160,7 +160,7 @@ export const logProblems = {
     title: "The fork is too far from the first log",
     description: "The records of a fork may be in at most `depth_max` other logs. Nothing was written.",
   },
-} as const satisfies Readonly<Record<string, ProblemKind>>;
+} as const satisfies Readonly<Record<string, ProblemDefinition>>;
 
 /** Problems of a cluster, its nodes and its members. */
 export const clusterProblems = {
@@ -239,7 +239,7 @@ export const clusterProblems = {
     description:
       "`nodes` have lost their votes, and could vote twice if they were set up again. Replace them by new members. If no member is left, restore a backup. Nothing was changed.",
   },
-} as const satisfies Readonly<Record<string, ProblemKind>>;
+} as const satisfies Readonly<Record<string, ProblemDefinition>>;
 
 /** Problems of WebSockets. */
 export const sessionProblems = {
@@ -255,7 +255,7 @@ export const sessionProblems = {
     description:
       "Send `Upgrade: websocket`, and `Sec-WebSocket-Protocol: timberline.v1` or none. A sub-protocol that carries a token needs `timberline.v1` beside it. Nothing happened.",
   },
-} as const satisfies Readonly<Record<string, ProblemKind>>;
+} as const satisfies Readonly<Record<string, ProblemDefinition>>;
 
 /** Every problem that the API answers with, by the last segment of its `type`. The names are stable. */
 export const problemTable = {
@@ -407,7 +407,7 @@ export const problemTable = {
     description:
       "The request may have taken effect, or may still do so. An append with `Producer-Id`, `Producer-Epoch` and `Producer-Seq` can be sent again safely: it is stored once. Without them, read the log before you send it again. A conditional request may be refused because its own first attempt succeeded: read the log, or the consumer, first.",
   },
-} as const satisfies Readonly<Record<string, ProblemKind>>;
+} as const satisfies Readonly<Record<string, ProblemDefinition>>;
 
 export type ProblemName = keyof typeof problemTable;
 

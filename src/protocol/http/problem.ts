@@ -1,6 +1,6 @@
 import { NoSqliteError } from "../transport/classes.ts";
 import type { ProblemOutput } from "./openapi.ts";
-import { type ProblemKind, type ProblemName, problemTable } from "./problem-table.ts";
+import { type ProblemDefinition, type ProblemName, problemTable } from "./problem-table.ts";
 
 interface ProblemOptions {
   /** Members besides the standard ones (RFC 9457 §3.2). */
@@ -10,15 +10,15 @@ interface ProblemOptions {
 }
 
 /** The longest text of a problem, characters: it may repeat what the client sent. */
-const textLengthMax = 4_096;
+const TEXT_LENGTH_MAX = 4_096;
 
 /** Cuts a text that is too long for a problem. */
 export function shortened(text: string): string {
-  return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax)}…`;
+  return text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
 }
 
 /** A request that ends in an RFC 9457 problem. Thrown anywhere in a handler; `app.onError` answers it. */
-export class Problem extends Error {
+export class ProblemError extends Error {
   readonly kind: ProblemName;
   readonly options: ProblemOptions;
   constructor(kind: ProblemName, detail: string, options: ProblemOptions = {}) {
@@ -30,15 +30,15 @@ export class Problem extends Error {
 }
 
 /** The problem for any other error. The cause of a defect goes to the Worker's log, not to the client. */
-export function internalProblem(cause: unknown): Problem {
-  if (cause instanceof NoSqliteError) return new Problem("misconfigured", cause.message);
+export function internalProblem(cause: unknown): ProblemError {
+  if (cause instanceof NoSqliteError) return new ProblemError("misconfigured", cause.message);
   console.error(cause);
-  return new Problem("internal", "The server is at fault.", { cause });
+  return new ProblemError("internal", "The server is at fault.", { cause });
 }
 
 /** For `catch`: null for a problem. Any other error is a defect, and is thrown again. */
 export function nullIfProblem(error: unknown): null {
-  if (error instanceof Problem) return null;
+  if (error instanceof ProblemError) return null;
   throw error;
 }
 
@@ -47,8 +47,11 @@ export function problemType(kind: ProblemName, prefix = ""): string {
   return `${prefix}/problems/${kind}`;
 }
 
-export function problemBody({ kind, message: detail, options }: Problem, prefix?: string): ProblemOutput {
-  const { status, title }: ProblemKind = problemTable[kind];
+export function problemBody(
+  { kind, message: detail, options }: ProblemError,
+  prefix?: string,
+): ProblemOutput {
+  const { status, title }: ProblemDefinition = problemTable[kind];
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
@@ -56,8 +59,8 @@ export function problemBody({ kind, message: detail, options }: Problem, prefix?
 const loggedFaults = new Set<string>();
 
 /** The `application/problem+json` answer. Each fault of the set-up also goes to the Worker's log, once. */
-export function problemResponse(problem: Problem, prefix?: string): Response {
-  const { status, retryAfterS }: ProblemKind = problemTable[problem.kind];
+export function problemResponse(problem: ProblemError, prefix?: string): Response {
+  const { status, retryAfterS }: ProblemDefinition = problemTable[problem.kind];
   if (problem.kind === "misconfigured" && !loggedFaults.has(problem.message)) {
     loggedFaults.add(problem.message);
     console.error(`Timberline is misconfigured. ${problem.message}`);
@@ -70,7 +73,7 @@ export function problemResponse(problem: Problem, prefix?: string): Response {
 }
 
 /** The problem in an answer of `problemResponse`, without its headers. */
-export async function problemIn(response: Response): Promise<Problem> {
+export async function problemOfResponse(response: Response): Promise<ProblemError> {
   const { type, detail, title: _, status: __, ...members } = (await response.json()) as ProblemOutput;
-  return new Problem(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
+  return new ProblemError(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });
 }

@@ -5,7 +5,7 @@ export interface StreamPosition {
 }
 
 /** Digits of each half of a token: enough for any number, so that tokens sort as text. */
-const digits = 16;
+const DIGITS = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
@@ -13,7 +13,7 @@ const pattern = /^([0-9]{16})_([0-9]{16})$/;
  * as not to split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {
-  return [seq, byte].map((number) => String(number).padStart(digits, "0")).join("_");
+  return [seq, byte].map((number) => String(number).padStart(DIGITS, "0")).join("_");
 }
 
 /** The position that `formatOffset` formatted; null for any other text. */

@@ -1,4 +1,4 @@
-import { Problem, shortened } from "./problem.ts";
+import { ProblemError, shortened } from "./problem.ts";
 import type * as z from "./zod.ts";
 
 /** The parts of a request that schemas describe. */
@@ -10,7 +10,7 @@ interface Issue {
 }
 
 /** The most faults that are listed: a batch may have one in each member. */
-const issuesMax = 20;
+const ISSUES_MAX = 20;
 
 /** The parsed form of an empty part, by schema. Most requests have no query. */
 const parsedEmpty = new WeakMap<z.ZodType, unknown>();
@@ -35,19 +35,19 @@ function isEmpty(value: object): boolean {
 }
 
 /** The problem for one parameter of the query, or one header. */
-export function invalidParameter(part: Part, name: string, message: string): Problem {
+export function invalidParameter(part: Part, name: string, message: string): ProblemError {
   return invalidRequest(part, [{ path: [name], message }]);
 }
 
 /** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
-export function invalidBody(issues: readonly Issue[], record?: number): Problem {
+export function invalidBody(issues: readonly Issue[], record?: number): ProblemError {
   return invalidRequest("body", issues, record === undefined ? {} : { record });
 }
 
 /** The problem for a part of a request that its schema refuses. */
-export function invalidRequest(part: Part | "body", issues: readonly Issue[], members = {}): Problem {
+export function invalidRequest(part: Part | "body", issues: readonly Issue[], members = {}): ProblemError {
   const kind = part === "body" ? "invalid-body" : "invalid-request";
-  const shown = issues.slice(0, issuesMax);
+  const shown = issues.slice(0, ISSUES_MAX);
   const errors = shown.map(({ path, message }) => ({
     in: part,
     name: shortened(path.join(".")),
@@ -56,5 +56,5 @@ export function invalidRequest(part: Part | "body", issues: readonly Issue[], me
   const detail = errors.map(({ name, message }) =>
     name === "" ? `${part}: ${message}` : `${part} "${name}": ${message}`,
   );
-  return new Problem(kind, `${detail.join("; ")}.`, { members: { errors, ...members } });
+  return new ProblemError(kind, `${detail.join("; ")}.`, { members: { errors, ...members } });
 }

@@ -1,7 +1,7 @@
 import type { ArchiveRule } from "../../core/log/settings.ts";
-import { shardsMax } from "../../core/log/slot.ts";
+import { SHARDS_MAX } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
-import { Problem } from "../http/problem.ts";
+import { ProblemError } from "../http/problem.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
@@ -79,16 +79,16 @@ export const defaultDiscovery: DiscoveryOptions = {
 };
 
 /** A new node takes about 100 kB. */
-const storageBytesMin = 1_000_000;
+const STORAGE_BYTES_MIN = 1_000_000;
 
 /** Leadership moves to a member that carries this many windows. After a move it stays for twice as many windows. */
-const writersWindows = 6;
+const WRITERS_WINDOWS = 6;
 
 /** Two heartbeats in a row may be lost or late without an election: see decision 13. */
-const heartbeatsPerTimeout = 4;
+const HEARTBEATS_PER_TIMEOUT = 4;
 
 /** More than the longest round trip between two regions: see decision 13. */
-const pingMsMin = 500;
+const PING_MS_MIN = 500;
 
 /** What Cloudflare lets one object store, and on the free plan the whole account, bytes. */
 const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
@@ -103,10 +103,10 @@ export function optionsFrom(given: NodeVars): NodeOptions {
   const electionTimeoutMs = whole("TIMBERLINE_ELECTION_TIMEOUT_MS", vars.TIMBERLINE_ELECTION_TIMEOUT_MS);
   const heartbeatMs = constant(
     "TIMBERLINE_HEARTBEAT_MS",
-    Math.ceil(electionTimeoutMs / heartbeatsPerTimeout),
+    Math.ceil(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT),
   );
   if (heartbeatMs * 2 > electionTimeoutMs)
-    throw new Problem(
+    throw new ProblemError(
       "misconfigured",
       `TIMBERLINE_ELECTION_TIMEOUT_MS must be at least twice the heartbeat of ${heartbeatMs} ms`,
     );
@@ -115,7 +115,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
   return {
     electionTimeoutMs,
     heartbeatMs,
-    pingMs: Math.max(heartbeatMs, pingMsMin),
+    pingMs: Math.max(heartbeatMs, PING_MS_MIN),
     // On one machine a write saves no time. On the free plan, reads would use up the rows of the day.
     writesForReads: isPaid && isDistant(vars),
     checkQuorum: true,
@@ -128,7 +128,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     obsoleteRowsMax: 250,
     storageBytesMax: Math.min(
       planBytes,
-      constant("TIMBERLINE_STORAGE_MAX_BYTES", planBytes, storageBytesMin),
+      constant("TIMBERLINE_STORAGE_MAX_BYTES", planBytes, STORAGE_BYTES_MIN),
     ),
     requestsMax: 4_096,
     readersMax: 2_048,
@@ -142,7 +142,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     ),
     split: {
       // The copy of a split can use up a free account's storage, and its rows for the day.
-      shardsMax: isPaid ? shardsMax : 1,
+      shardsMax: isPaid ? SHARDS_MAX : 1,
       writesPerSecond: constant("TIMBERLINE_SPLIT_WRITES_PER_SECOND", 300),
       afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
     },
@@ -156,7 +156,7 @@ export function tenantQuotaOf(vars: NodeVars): number {
   const quota = Number(text);
   if (quota > 0 && quota <= 1) return quota;
   const detail = `TIMBERLINE_TENANT_QUOTA must be above 0 and at most 1, but is ${JSON.stringify(text)}`;
-  throw new Problem("misconfigured", detail);
+  throw new ProblemError("misconfigured", detail);
 }
 
 /** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
@@ -166,7 +166,7 @@ function freeShare({ TIMBERLINE_REGIONS = "", TIMBERLINE_SHARDS }: NodeVars): nu
 }
 
 /** A segment is read in blocks, so that a page does not need all of it. */
-const blockBytesMax = 1_048_576;
+const BLOCK_BYTES_MAX = 1_048_576;
 
 function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
   return {
@@ -175,7 +175,7 @@ function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
       afterAgeMs: null,
     },
     segmentBytes,
-    blockBytes: Math.min(segmentBytes, blockBytesMax),
+    blockBytes: Math.min(segmentBytes, BLOCK_BYTES_MAX),
     scanMs: 1_000,
     retryMs: 10_000,
     orphanScanMs: 60_000,
@@ -183,15 +183,15 @@ function archiveOptions(after: string, segmentBytes: number): ArchiveOptions {
 }
 
 function writerOptions(windowMs: number): WriterOptions {
-  const coolDownMs = 2 * writersWindows * windowMs;
-  return { windowMs, windows: writersWindows, share: 0.6, appendsMin: 10, coolDownMs };
+  const coolDownMs = 2 * WRITERS_WINDOWS * windowMs;
+  return { windowMs, windows: WRITERS_WINDOWS, share: 0.6, appendsMin: 10, coolDownMs };
 }
 
 /** Throws the problem `misconfigured` unless the variable is one of these words. */
 export function oneOf<Word extends string>(name: string, value: string, ...words: readonly Word[]): Word {
   const word = words.find((one) => one === value);
   if (word !== undefined) return word;
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `${name} must be "${words.join('" or "')}", but is ${JSON.stringify(value)}`,
   );
@@ -200,7 +200,7 @@ export function oneOf<Word extends string>(name: string, value: string, ...words
 function whole(name: string, value: string, min = 1): number {
   const number = Number(value);
   if (value !== "" && Number.isInteger(number) && number >= min) return number;
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `${name} must be a whole number, at least ${min}, but is ${JSON.stringify(value)}`,
   );

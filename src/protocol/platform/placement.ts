@@ -1,6 +1,6 @@
 /** The variables that say how many nodes a new cluster has, and where. */
 import { shardCounts } from "../../core/log/slot.ts";
-import { Problem } from "../http/problem.ts";
+import { ProblemError } from "../http/problem.ts";
 import { isJurisdiction, isRegion, type Jurisdiction, regionsWithin } from "./regions.ts";
 import type { Vars } from "./vars.ts";
 
@@ -13,21 +13,21 @@ export function isShardSize(size: number): boolean {
 }
 
 /** The regions of the cluster, if the variable `TIMBERLINE_REGIONS` is not set. */
-const regionsByDefault = "wnam,enam,weur";
+const REGIONS_BY_DEFAULT = "wnam,enam,weur";
 
 /** The variable `TIMBERLINE_JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
 export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {
   if (text === "") return null;
   if (isJurisdiction(text)) return text;
   const known = Object.keys(regionsWithin).join(", ");
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_JURISDICTION is "${text}"; it must be empty, or one of ${known}.`,
   );
 }
 
 /** Throws a problem of this kind if a region is outside the jurisdiction. `source` has named the regions. */
-export function assertWithin(
+export function assertInJurisdiction(
   env: Vars,
   regions: readonly string[],
   source: string,
@@ -39,7 +39,7 @@ export function assertWithin(
   const outside = regions.find((region) => !allowed.includes(region));
   if (outside === undefined) return;
   const how = `Use only ${allowed.join(" and ")}; a region may have several nodes.`;
-  throw new Problem(
+  throw new ProblemError(
     kind,
     `${source} names "${outside}", which is outside the jurisdiction ${jurisdiction}. ${how}`,
   );
@@ -48,20 +48,20 @@ export function assertWithin(
 /** The regions of the cluster. Throws the problem `misconfigured`. */
 export function regionsOf(env: Vars, regionsInCode: readonly string[] | null = null): readonly string[] {
   const regions =
-    regionsInCode ?? (env.TIMBERLINE_REGIONS ?? regionsByDefault).split(",").map((region) => region.trim());
+    regionsInCode ?? (env.TIMBERLINE_REGIONS ?? REGIONS_BY_DEFAULT).split(",").map((region) => region.trim());
   const unknown = regions.find((region) => !isRegion(region));
   if (unknown !== undefined)
-    throw new Problem(
+    throw new ProblemError(
       "misconfigured",
       `TIMBERLINE_REGIONS names "${unknown}", which is not a location hint.`,
     );
   if (!isShardSize(regions.length)) {
-    throw new Problem(
+    throw new ProblemError(
       "misconfigured",
       `TIMBERLINE_REGIONS names ${regions.length} regions; it must name an odd number, at most ${NODES_MAX}.`,
     );
   }
-  assertWithin(env, regions, "TIMBERLINE_REGIONS", "misconfigured");
+  assertInJurisdiction(env, regions, "TIMBERLINE_REGIONS", "misconfigured");
   return regions;
 }
 
@@ -69,7 +69,7 @@ export function regionsOf(env: Vars, regionsInCode: readonly string[] | null = n
 export function configuredShards({ TIMBERLINE_SHARDS = "" }: Vars): number {
   const shards = shardCounts.find((count) => String(count) === (TIMBERLINE_SHARDS.trim() || "1"));
   if (shards !== undefined) return shards;
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_SHARDS is "${TIMBERLINE_SHARDS}"; it must be one of ${shardCounts.join(", ")}.`,
   );

@@ -1,5 +1,5 @@
 import { isLoopback } from "../http/origins.ts";
-import { Problem } from "../http/problem.ts";
+import { ProblemError } from "../http/problem.ts";
 import { oneOf, optionsFrom } from "./node-options.ts";
 import { isRegion } from "./regions.ts";
 import type { Vars } from "./vars.ts";
@@ -18,29 +18,29 @@ export function checkVariables(env: Vars): void {
   const unknown = optionsFrom(env).leaderRegions.find((region) => !isRegion(region));
   if (unknown !== undefined) {
     const detail = `TIMBERLINE_LEADER_REGIONS names "${unknown}", which is not a location hint such as weur.`;
-    throw new Problem("misconfigured", detail);
+    throw new ProblemError("misconfigured", detail);
   }
   backupsKept(env);
 }
 
 function checkType(name: string, value: unknown): void {
   if (buckets.includes(name) && typeof Object(value).createMultipartUpload !== "function")
-    throw new Problem("misconfigured", `${name} must be a bucket. Bind it in r2_buckets, or remove it.`);
+    throw new ProblemError("misconfigured", `${name} must be a bucket. Bind it in r2_buckets, or remove it.`);
   if (switches.includes(name)) oneOf(name, String(value), "on", "off");
   // Wrangler takes any JSON as a variable. The value may be a secret, so it is not shown.
   if (value === null || typeof value === "number" || typeof value === "boolean" || Array.isArray(value))
-    throw new Problem("misconfigured", `${name} must be a string: use quotes, and commas for a list.`);
+    throw new ProblemError("misconfigured", `${name} must be a string: use quotes, and commas for a list.`);
 }
 
 /** The most backups that can be kept. One listing of the bucket must show them all, and has 1,000 objects. */
-const keptMax = 900;
+const KEPT_MAX = 900;
 
 /** The variable `TIMBERLINE_BACKUPS_KEEP`. Throws the problem `misconfigured`. */
 export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): number {
   const kept = Number(text);
-  if (Number.isSafeInteger(kept) && kept > 0 && kept <= keptMax) return kept;
-  const detail = `TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${keptMax}, but is "${text}".`;
-  throw new Problem("misconfigured", detail);
+  if (Number.isSafeInteger(kept) && kept > 0 && kept <= KEPT_MAX) return kept;
+  const detail = `TIMBERLINE_BACKUPS_KEEP must be a whole number from 1 to ${KEPT_MAX}, but is "${text}".`;
+  throw new ProblemError("misconfigured", detail);
 }
 
 /** The URL of the identity provider's JWK Set (RFC 7517 §5), or null. Throws `misconfigured`. */
@@ -49,7 +49,7 @@ export function keysUrlOf(env: Vars): string | null {
   const url = checkedUrl(env.TIMBERLINE_JWKS_URL, isLocal(env));
   if (env.TIMBERLINE_JWT_ISSUER || env.TIMBERLINE_JWT_AUDIENCE) return url;
   const why = "without them a token that the provider issued for another application would be accepted";
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_JWKS_URL needs TIMBERLINE_JWT_AUDIENCE or TIMBERLINE_JWT_ISSUER: ${why}.`,
   );
@@ -62,7 +62,7 @@ function checkedUrl(text: string, isOnOwnMachine: boolean): string {
     url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
   if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
   const but = isOnOwnMachine ? ", or http: of this machine" : "";
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_JWKS_URL must be a URL of https:${but}, without a user or password.`,
   );
@@ -72,7 +72,7 @@ function checkedUrl(text: string, isOnOwnMachine: boolean): string {
 export function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Vars): number {
   const share = Number(text);
   if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;
-  throw new Problem(
+  throw new ProblemError(
     "misconfigured",
     `TIMBERLINE_LOG_REQUESTS must be a number from 0 to 1, but is "${text}".`,
   );

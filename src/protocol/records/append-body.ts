@@ -1,19 +1,19 @@
 import { viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
-import { BatchWriter, encodeRecords, type LogRecord, recordBytes } from "../../core/log/records.ts";
+import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../core/log/records.ts";
 import { mediaTypes, parseMediaType } from "../http/media-type.ts";
 import { decodeText, isUtf8, parseJson } from "../http/parse-json.ts";
-import { Problem } from "../http/problem.ts";
+import { ProblemError } from "../http/problem.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
 import { liftRecords, type SentBatch, takeLines } from "./json-batch.ts";
 import {
   batchSources,
   bytesRecord,
+  type JsonSource,
   lineSource,
-  type RecordInput,
+  type ParsedRecord,
   recordInput,
-  type Source,
   toRecord,
 } from "./record-input.ts";
 
@@ -24,7 +24,7 @@ export const JSON_BODY_BYTES_MAX = 8 * 1_048_576;
 const FRAMED_BODY_BYTES_MAX = BATCH_BYTES_MAX + 4 * BATCH_RECORDS_MAX;
 
 /** The longest value that a problem repeats, characters. */
-const shownValueLengthMax = 200;
+const SHOWN_VALUE_LENGTH_MAX = 200;
 
 /** The body of an append as `application/json`. */
 export const batchInput = z
@@ -52,13 +52,13 @@ export async function readBatch(
   if (essence === mediaTypes.framed) return framedBatch(filled(await readBody(FRAMED_BODY_BYTES_MAX)));
   const isNdjson = essence === mediaTypes.ndjson;
   if (!isNdjson && essence !== mediaTypes.json)
-    return batchOf([bytesRecord(filled(await readBody(RECORD_BYTES_MAX)))]);
+    return packBatch([bytesRecord(filled(await readBody(RECORD_BYTES_MAX)))]);
   if (charset !== null && charset !== "utf-8")
-    throw new Problem("unsupported-media-type", "JSON must be UTF-8.");
+    throw new ProblemError("unsupported-media-type", "JSON must be UTF-8.");
   const bytes = filled(await readBody(JSON_BODY_BYTES_MAX));
   const text = decodeText(bytes);
-  if (isNdjson) return takeLines(bytes) ?? batchOf(ndjsonBatch(text));
-  return onlyRecords(bytes) ?? batchOf(jsonBatch(text));
+  if (isNdjson) return takeLines(bytes) ?? packBatch(ndjsonBatch(text));
+  return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
 }
 
 /** The batch in an object whose only member is `records`. Null: the body must be parsed. */
@@ -68,23 +68,26 @@ function onlyRecords(bytes: Uint8Array): SentBatch | null {
 }
 
 /** The records of a parsed batch, within its limits. Throws the problems `invalid-body` and `too-large`. */
-export function toBatch(inputs: readonly RecordInput[], sources: readonly Source[]): readonly LogRecord[] {
+export function toBatch(
+  inputs: readonly ParsedRecord[],
+  sources: readonly JsonSource[],
+): readonly RawRecord[] {
   return withinLimits(inputs.map((input, at) => toRecord(input, sources[at] ?? null, at)));
 }
 
 /** A batch of these records. If all are JSON values, a log of JSON accepts it. */
-export function batchOf(records: readonly LogRecord[]): SentBatch {
+export function packBatch(records: readonly RawRecord[]): SentBatch {
   const isJson = records.every(({ format }) => format === "json");
   const contentType = isJson ? mediaTypes.json : null;
   return { count: records.length, records: encodeRecords(records), contentType };
 }
 
 function filled(body: Uint8Array): Uint8Array {
-  if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
+  if (body.length === 0) throw new ProblemError("invalid-body", "The body is empty.");
   return body;
 }
 
-function jsonBatch(text: string): readonly LogRecord[] {
+function jsonBatch(text: string): readonly RawRecord[] {
   const value = parseJson(text);
   if (typeof value !== "object" || value === null || !("records" in value)) throw noEnvelope(text);
   // A huge array is refused before its records are checked.
@@ -95,15 +98,15 @@ function jsonBatch(text: string): readonly LogRecord[] {
 }
 
 /** A client that sends a bare value probably wants to append it, so the problem says how. */
-function noEnvelope(text: string): Problem {
-  const value = text.length <= shownValueLengthMax ? text.trim() : "…";
+function noEnvelope(text: string): ProblemError {
+  const value = text.length <= SHOWN_VALUE_LENGTH_MAX ? text.trim() : "…";
   const detail = `A body of application/json is {"records":[…]}. To append one JSON value send {"records":[{"json":${value}}]}; to append the body as it is, give it another Content-Type, such as text/plain.`;
-  return new Problem("invalid-body", detail);
+  return new ProblemError("invalid-body", detail);
 }
 
-function ndjsonBatch(text: string): readonly LogRecord[] {
+function ndjsonBatch(text: string): readonly RawRecord[] {
   const lines = filledLines(text);
-  if (lines.length === 0) throw new Problem("invalid-body", "The body has blank lines only.");
+  if (lines.length === 0) throw new ProblemError("invalid-body", "The body has blank lines only.");
   const records = lines.map(({ number, text: line }, at) => {
     const parsed = recordInput.safeParse(
       parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
@@ -128,13 +131,13 @@ function filledLines(text: string): readonly { readonly number: number; readonly
   return lines;
 }
 
-function withinLimits(records: readonly LogRecord[]): readonly LogRecord[] {
+function withinLimits(records: readonly RawRecord[]): readonly RawRecord[] {
   assertSizes(records.map(recordBytes));
   return records;
 }
 
 /** A hint for a record of the wrong shape. */
-const recordForms =
+const RECORD_FORMS =
   'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers": put a value of your own into "json".';
 
 /** Conditions apply to the whole request, so they belong in the query. */
@@ -143,26 +146,26 @@ const conditions = ["close", "expected_seq", "fencing_token"];
 type Issue = z.core.$ZodIssue;
 
 /** The problem for a JSON body of the wrong shape. It says how to send what was probably meant. */
-function invalidBatch({ issues }: z.ZodError): Problem {
+function invalidBatch({ issues }: z.ZodError): ProblemError {
   const position = issues[0]?.path[1];
   const problem = invalidBody(issues, typeof position === "number" ? position : undefined);
   const moved = issues.filter(({ path }) => path.length === 0).flatMap(unknownKeys);
   const condition = moved.find((key) => conditions.includes(key));
   if (condition !== undefined)
     return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
-  return hasWrongShape(issues, 2) ? hinted(problem, recordForms) : problem;
+  return hasWrongShape(issues, 2) ? hinted(problem, RECORD_FORMS) : problem;
 }
 
 /** The problem for a line of NDJSON. `record` is its position in the batch. */
-function invalidLine({ issues }: z.ZodError, line: number, record: number): Problem {
+function invalidLine({ issues }: z.ZodError, line: number, record: number): ProblemError {
   const placed = issues.map(({ path, message }) => ({ path: [record, ...path], message }));
   const { options } = invalidBody(placed, record);
   const faults = issues.map(({ path, message }) =>
     path.length === 0 ? message : `"${path.join(".")}" ${message}`,
   );
   const detail = `Line ${line}, record ${record}: ${faults.join("; ")}.`;
-  const problem = new Problem("invalid-body", detail, { members: { ...options.members, line } });
-  return hasWrongShape(issues, 0) ? hinted(problem, recordForms) : problem;
+  const problem = new ProblemError("invalid-body", detail, { members: { ...options.members, line } });
+  return hasWrongShape(issues, 0) ? hinted(problem, RECORD_FORMS) : problem;
 }
 
 /** Whether a record is not an object, or has unknown members. `depth` is the length of a record's path. */
@@ -175,11 +178,11 @@ function unknownKeys(issue: Issue): readonly string[] {
   return issue.code === "unrecognized_keys" ? issue.keys : [];
 }
 
-function hinted({ kind, message, options }: Problem, hint: string): Problem {
-  return new Problem(kind, `${message} ${hint}`, options);
+function hinted({ kind, message, options }: ProblemError, hint: string): ProblemError {
+  return new ProblemError(kind, `${message} ${hint}`, options);
 }
 
-const lengthBytes = 4;
+const LENGTH_BYTES = 4;
 
 /**
  * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if it is UTF-8.
@@ -192,7 +195,7 @@ function framedBatch(body: Uint8Array): SentBatch {
   const batch = new BatchWriter(sizes.length, body.length);
   let start = 0;
   for (const size of sizes) {
-    start += lengthBytes;
+    start += LENGTH_BYTES;
     const end = start + size;
     const isText = areTexts || isUtf8(body.subarray(start, end));
     batch.add(isText ? "text" : "binary", [], body, start, end);
@@ -207,22 +210,22 @@ function takeSizes(body: Uint8Array): readonly number[] {
   const sizes: number[] = [];
   for (let at = 0; at < body.length; ) {
     if (sizes.length === BATCH_RECORDS_MAX) throw tooMany();
-    const left = body.length - at - lengthBytes;
+    const left = body.length - at - LENGTH_BYTES;
     const size = left < 0 ? 0 : view.getUint32(at);
     if (size > left) throw cutOff(sizes.length, size, left);
     view.setUint32(at, 0);
     sizes.push(size);
-    at += lengthBytes + size;
+    at += LENGTH_BYTES + size;
   }
   return sizes;
 }
 
-function cutOff(record: number, size: number, left: number): Problem {
+function cutOff(record: number, size: number, left: number): ProblemError {
   const detail =
     left < 0
-      ? `The length of record ${record} is cut off: it has ${lengthBytes} bytes.`
+      ? `The length of record ${record} is cut off: it has ${LENGTH_BYTES} bytes.`
       : `Record ${record} should have ${size} bytes, but the body ends after ${left}.`;
-  return new Problem("invalid-body", detail, { members: { record } });
+  return new ProblemError("invalid-body", detail, { members: { record } });
 }
 
 /** Throws `too-large` unless records of these sizes, in bytes, may be one batch. */
@@ -235,12 +238,12 @@ function assertSizes(sizes: readonly number[]): void {
   if (sum > BATCH_BYTES_MAX) throw tooLarge("The batch", sum, BATCH_BYTES_MAX);
 }
 
-function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): Problem {
+function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): ProblemError {
   const detail = `${what} has ${bytes} bytes; it may have ${bytes_max}.`;
-  return new Problem("too-large", detail, { members: { ...members, bytes, bytes_max } });
+  return new ProblemError("too-large", detail, { members: { ...members, bytes, bytes_max } });
 }
 
-function tooMany(): Problem {
+function tooMany(): ProblemError {
   const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
-  return new Problem("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });
+  return new ProblemError("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });
 }

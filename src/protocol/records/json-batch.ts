@@ -4,17 +4,17 @@ import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../core/l
 import type { AppendCommand } from "../../core/log/types.ts";
 import {
   blanksEnd,
-  closeArray,
-  closeObject,
-  comma,
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COMMA,
   isHeaders,
   JSON_DEPTH_MAX,
   longPlainEnd,
-  none,
-  openArray,
-  openObject,
+  NONE,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
   partsEnd,
-  quote,
+  QUOTE,
   stringEnd,
   textOf,
   valueEnd,
@@ -49,11 +49,11 @@ export function liftRecords(
   onParsed?: (values: number) => void,
 ): { readonly batch: SentBatch; readonly rest: string } | null {
   const at = memberAt(bytes, names.records);
-  if (at === none) return null;
+  if (at === NONE) return null;
   const taker = new RecordTaker(bytes);
   const end = taker.list(at);
   if (taker.parsed > 0) onParsed?.(taker.parsed);
-  const batch = end === none ? null : taker.finish();
+  const batch = end === NONE ? null : taker.finish();
   if (batch === null) return null;
   const rest = `${textOf(bytes, 0, at)}[]${textOf(bytes, end, bytes.length)}`;
   return mayRepeat(rest) ? null : { batch, rest };
@@ -71,7 +71,7 @@ export function takeLines(bytes: Uint8Array): SentBatch | null {
     const newline = bytes.indexOf(0x0a, at);
     const lineEnd = newline === -1 ? bytes.length : newline;
     const end = taker.record(at);
-    if (end === none || end > lineEnd) return null;
+    if (end === NONE || end > lineEnd) return null;
     at = blanksEnd(bytes, end);
     if (at < lineEnd) return null;
   }
@@ -81,24 +81,24 @@ export function takeLines(bytes: Uint8Array): SentBatch | null {
 /** Where the value of a member begins, in the object that is the whole text. */
 function memberAt(bytes: Uint8Array, name: Uint8Array): number {
   let at = blanksEnd(bytes, 0);
-  if (bytes[at] !== openObject) return none;
+  if (bytes[at] !== OPEN_OBJECT) return NONE;
   do {
     const member = blanksEnd(bytes, at + 1);
     const value = valueOfMember(bytes, member);
-    if (value === none || isAt(bytes, member, name)) return value;
+    if (value === NONE || isAt(bytes, member, name)) return value;
     const end = valueEnd(bytes, value, JSON_DEPTH_MAX);
-    if (end === none) return none;
+    if (end === NONE) return NONE;
     at = blanksEnd(bytes, end);
-  } while (bytes[at] === comma);
-  return none;
+  } while (bytes[at] === COMMA);
+  return NONE;
 }
 
 /** One call of the parser costs as much as parsing this many values. */
-const callValues = 2;
+const CALL_VALUES = 2;
 
 /** Collects records from one text. Positions are as in `json-scanner.ts`. */
 class RecordTaker {
-  /** The number of parsed values, with `callValues` for each call of the parser. */
+  /** The number of parsed values, with `CALL_VALUES` for each call of the parser. */
   parsed = 0;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -127,16 +127,16 @@ class RecordTaker {
 
   /** Takes the records of an array. */
   list(start: number): number {
-    if (this.#bytes[start] !== openArray) return none;
-    return partsEnd(this.#bytes, start, closeArray, (at) => this.record(at));
+    if (this.#bytes[start] !== OPEN_ARRAY) return NONE;
+    return partsEnd(this.#bytes, start, CLOSE_ARRAY, (at) => this.record(at));
   }
 
   record(start: number): number {
-    if (this.#bytes[start] !== openObject || this.#batch.count === BATCH_RECORDS_MAX) return none;
+    if (this.#bytes[start] !== OPEN_OBJECT || this.#batch.count === BATCH_RECORDS_MAX) return NONE;
     this.#format = null;
     this.#headers = null;
-    const end = partsEnd(this.#bytes, start, closeObject, this.#member);
-    if (end === none || this.#format === null) return none;
+    const end = partsEnd(this.#bytes, start, CLOSE_OBJECT, this.#member);
+    if (end === NONE || this.#format === null) return NONE;
     this.#batch.add(this.#format, this.#headers ?? [], this.#value, this.#start, this.#end);
     this.#isJson &&= this.#format === "json";
     return end;
@@ -144,27 +144,27 @@ class RecordTaker {
 
   readonly #member = (at: number): number => {
     const value = valueOfMember(this.#bytes, at);
-    if (value === none) return none;
+    if (value === NONE) return NONE;
     if (isAt(this.#bytes, at, names.data)) return this.#text(value);
     if (isAt(this.#bytes, at, names.json)) return this.#json(value);
-    return isAt(this.#bytes, at, names.headers) ? this.#names(value) : none;
+    return isAt(this.#bytes, at, names.headers) ? this.#names(value) : NONE;
   };
 
   #text(start: number): number {
     const bytes = this.#bytes;
-    if (bytes[start] !== quote || this.#format !== null) return none;
+    if (bytes[start] !== QUOTE || this.#format !== null) return NONE;
     const plain = longPlainEnd(bytes, this.#view, start + 1);
-    if (bytes[plain] === quote) return this.#take("text", bytes, start + 1, plain, plain + 1);
+    if (bytes[plain] === QUOTE) return this.#take("text", bytes, start + 1, plain, plain + 1);
     const end = stringEnd(bytes, start);
-    if (end === none) return none;
-    this.parsed += callValues + 1;
+    if (end === NONE) return NONE;
+    this.parsed += CALL_VALUES + 1;
     const value = utf8.encode(JSON.parse(textOf(bytes, start, end)));
     return this.#take("text", value, 0, value.length, end);
   }
 
   #json(start: number): number {
-    const end = this.#format === null ? valueEnd(this.#bytes, start, JSON_DEPTH_MAX) : none;
-    return end === none ? none : this.#take("json", this.#bytes, start, end, end);
+    const end = this.#format === null ? valueEnd(this.#bytes, start, JSON_DEPTH_MAX) : NONE;
+    return end === NONE ? NONE : this.#take("json", this.#bytes, start, end, end);
   }
 
   #take(format: RecordFormat, value: Uint8Array, start: number, end: number, next: number): number {
@@ -176,20 +176,20 @@ class RecordTaker {
   }
 
   #names(start: number): number {
-    if (this.#headers !== null || this.#bytes[start] !== openObject) return none;
+    if (this.#headers !== null || this.#bytes[start] !== OPEN_OBJECT) return NONE;
     let count = 0;
-    const end = partsEnd(this.#bytes, start, closeObject, (at) => {
+    const end = partsEnd(this.#bytes, start, CLOSE_OBJECT, (at) => {
       count += 1;
       const value = valueOfMember(this.#bytes, at);
-      return value === none ? none : valueEnd(this.#bytes, value, 0);
+      return value === NONE ? NONE : valueEnd(this.#bytes, value, 0);
     });
-    if (end === none || count > HEADERS_MAX) return none;
-    this.parsed += callValues + count;
+    if (end === NONE || count > HEADERS_MAX) return NONE;
+    this.parsed += CALL_VALUES + count;
     const headers: unknown = JSON.parse(textOf(this.#bytes, start, end));
-    if (!isHeaders(headers)) return none;
+    if (!isHeaders(headers)) return NONE;
     this.#headers = Object.entries(headers);
     // If a name occurs twice, parsing drops one of its values.
-    return this.#headers.length === count ? end : none;
+    return this.#headers.length === count ? end : NONE;
   }
 }
 

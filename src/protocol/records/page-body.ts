@@ -1,9 +1,9 @@
 import { ByteWriter, keepShape } from "../../core/log/bytes.ts";
 import type { StoredAppSnapshot } from "../../core/log/metadata.ts";
-import { BatchReader, type LogRecord } from "../../core/log/records.ts";
-import { closeObject, comma, longPlainEnd, quote } from "../http/json-scanner.ts";
+import { BatchReader, type RawRecord } from "../../core/log/records.ts";
+import { CLOSE_OBJECT, COMMA, longPlainEnd, QUOTE } from "../http/json-scanner.ts";
 import type { PageFormat } from "../http/media-type.ts";
-import type { Page } from "../transport/requests.ts";
+import type { PageResult } from "../transport/requests.ts";
 
 /** Formats in which many records can be read. */
 export type ManyFormat = Exclude<PageFormat, "raw">;
@@ -11,7 +11,7 @@ export type ManyFormat = Exclude<PageFormat, "raw">;
 /** About how much each format adds to the value of a record, bytes. */
 const framingBytes: Readonly<Record<ManyFormat, number>> = { json: 72, ndjson: 72, framed: 4 };
 
-const newline = 0x0a;
+const NEWLINE = 0x0a;
 
 /** The records of a page in a format, between the texts `before` and `after`. In JSON, commas separate them. */
 export function pageBytes(
@@ -41,9 +41,9 @@ function writeRecords(out: ByteWriter, page: PageRecords, format: ManyFormat): v
   const isLine = format === "ndjson";
   const json = new RecordJson(out, { isLine });
   eachRecord(page, (batch, seq, timestamp) => {
-    if (!isLine && seq > page.from) out.number(comma, 1);
+    if (!isLine && seq > page.from) out.number(COMMA, 1);
     json.write(batch, seq, timestamp);
-    if (isLine) out.number(newline, 1);
+    if (isLine) out.number(NEWLINE, 1);
   });
 }
 
@@ -58,7 +58,7 @@ export function snapshotJson({ before, timestamp, value }: StoredAppSnapshot, is
 }
 
 /** The member `snapshot` of a page in JSON, with its comma. Empty unless the page is from the snapshot. */
-export function snapshotMember({ snapshot }: Page): string {
+export function snapshotMember({ snapshot }: PageResult): string {
   return snapshot === undefined ? "" : `"snapshot":${snapshot && snapshotJson(snapshot, false)},`;
 }
 
@@ -67,11 +67,11 @@ interface SequencedRecord {
   readonly seq: number;
   /** The leader's clock when it was appended, ms since the epoch. */
   readonly timestamp: number;
-  readonly record: LogRecord;
+  readonly record: RawRecord;
 }
 
 /** The fields of a page that are needed to read its records. */
-type PageRecords = Pick<Page, "batches" | "from" | "next">;
+type PageRecords = Pick<PageResult, "batches" | "from" | "next">;
 
 /**
  * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold records outside the
@@ -90,7 +90,7 @@ export function eachRecord(
 }
 
 /** The records of a page. Their values are views on its batches. */
-export function recordsOf(page: Page): readonly SequencedRecord[] {
+export function recordsOf(page: PageResult): readonly SequencedRecord[] {
   const sequenced: SequencedRecord[] = [];
   eachRecord(page, (batch, seq, timestamp) => {
     sequenced.push({
@@ -118,7 +118,7 @@ const escapes = Array.from({ length: 128 }, (_, code) =>
   bytesOf(JSON.stringify(String.fromCharCode(code)).slice(1, -1)),
 );
 const noBytes = new Uint8Array();
-const space = 0x20;
+const SPACE = 0x20;
 
 /**
  * Writes records as JSON, from stored bytes to bytes. A JSON value is given as it was sent, so it may have line ends, but only
@@ -151,7 +151,7 @@ export class RecordJson {
     if (headers.length === 0) out.bytes(parts.noHeaders);
     else out.text(JSON.stringify(Object.fromEntries(headers)));
     this.value(batch);
-    out.number(closeObject, 1);
+    out.number(CLOSE_OBJECT, 1);
   }
 
   /** Writes the member that holds the value of the current record of `batch`, after a comma. */
@@ -164,11 +164,11 @@ export class RecordJson {
     } else if (format === "text") {
       this.#out.bytes(parts.data);
       this.#text(batch);
-      this.#out.number(quote, 1);
+      this.#out.number(QUOTE, 1);
     } else {
       this.#out.bytes(parts.base64);
       this.#out.base64(batch.value());
-      this.#out.number(quote, 1);
+      this.#out.number(QUOTE, 1);
     }
   }
 
@@ -193,4 +193,4 @@ function hasLineEnd(bytes: Uint8Array, start: number, end: number): boolean {
 }
 
 const isLineEnd = (byte: number | undefined): boolean => byte === 0x0a || byte === 0x0d;
-const spaced = (byte: number): number => (isLineEnd(byte) ? space : byte);
+const spaced = (byte: number): number => (isLineEnd(byte) ? SPACE : byte);

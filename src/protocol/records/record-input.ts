@@ -1,20 +1,20 @@
 import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
-import type { LogRecord } from "../../core/log/records.ts";
+import type { RawRecord } from "../../core/log/records.ts";
 import {
   blanksEnd,
-  closeArray,
+  CLOSE_ARRAY,
   type HeadersInput,
   isHeaders,
   JSON_DEPTH_MAX,
   membersEnd,
-  none,
-  openArray,
+  NONE,
+  OPEN_ARRAY,
   partsEnd,
   scanRecord,
   valueEnd,
 } from "../http/json-scanner.ts";
 import { isUtf8 } from "../http/parse-json.ts";
-import { Problem } from "../http/problem.ts";
+import { ProblemError } from "../http/problem.ts";
 import * as z from "../http/zod.ts";
 
 const utf8 = new TextEncoder();
@@ -46,10 +46,10 @@ export const recordInput = z
     description: "Exactly one of `data`, `json` and `base64`.",
   });
 
-export type RecordInput = z.infer<typeof recordInput>;
+export type ParsedRecord = z.infer<typeof recordInput>;
 
 /** A record as it is stored. `at` is its position in the batch. Throws the problem `invalid-body`. */
-export function toRecord(input: RecordInput, source: Source, at: number): LogRecord {
+export function toRecord(input: ParsedRecord, source: JsonSource, at: number): RawRecord {
   const { data, base64 } = input;
   const forms = Number(data !== undefined) + Number(source !== null) + Number(base64 !== undefined);
   if (forms !== 1) throw invalidRecord(at, "needs exactly one of data, json and base64");
@@ -60,26 +60,26 @@ export function toRecord(input: RecordInput, source: Source, at: number): LogRec
 }
 
 /** A record of bytes, as a text if they are UTF-8. */
-export function bytesRecord(value: Uint8Array): LogRecord {
+export function bytesRecord(value: Uint8Array): RawRecord {
   return { format: isUtf8(value) ? "text" : "binary", headers: [], value };
 }
 
 /** The value of `json` in a record, as it was sent. Null: the record has none. */
-export type Source = Uint8Array | null;
+export type JsonSource = Uint8Array | null;
 
 /** The source of the record in a line of valid JSON. `at` is its position in the batch. Throws the problem `invalid-body`. */
-export function lineSource(line: string, at: number): Source {
+export function lineSource(line: string, at: number): JsonSource {
   const record = scanRecord(utf8.encode(line));
   if (typeof record === "string") throw invalidRecord(at, record);
   return record.member("json");
 }
 
 /** The sources of the records in `{"records":[…]}`. The schema must have accepted `text`. Throws the problem `invalid-body`. */
-export function batchSources(text: string): readonly Source[] {
+export function batchSources(text: string): readonly JsonSource[] {
   const bytes = utf8.encode(text);
-  const sources: Source[] = [];
+  const sources: JsonSource[] = [];
   const recordEnd = (start: number): number => {
-    if (sources.length === BATCH_RECORDS_MAX) return none;
+    if (sources.length === BATCH_RECORDS_MAX) return NONE;
     const record = scanRecord(bytes, start);
     if (typeof record === "string") throw invalidRecord(sources.length, record);
     sources.push(record.member("json"));
@@ -89,16 +89,16 @@ export function batchSources(text: string): readonly Source[] {
   const end = membersEnd(bytes, blanksEnd(bytes, 0), (name, at) => {
     if (name !== "records") return valueEnd(bytes, at, JSON_DEPTH_MAX);
     lists += 1;
-    return lists === 1 && bytes[at] === openArray ? partsEnd(bytes, at, closeArray, recordEnd) : none;
+    return lists === 1 && bytes[at] === OPEN_ARRAY ? partsEnd(bytes, at, CLOSE_ARRAY, recordEnd) : NONE;
   });
   // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs twice.
-  if (end === none) throw new Problem("invalid-body", 'The body has "records", or another name, twice.');
+  if (end === NONE) throw new ProblemError("invalid-body", 'The body has "records", or another name, twice.');
   return sources;
 }
 
 /** A problem for a record that does not have the documented shape. */
-export function invalidRecord(at: number, what: string): Problem {
-  return new Problem("invalid-body", `Record ${at} ${what}.`, { members: { record: at } });
+export function invalidRecord(at: number, what: string): ProblemError {
+  return new ProblemError("invalid-body", `Record ${at} ${what}.`, { members: { record: at } });
 }
 
 function bytesOf(base64: string, at: number): Uint8Array {

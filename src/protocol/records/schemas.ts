@@ -1,4 +1,4 @@
-import type { Appended } from "../../core/log/outcome.ts";
+import type { AppendOutcome } from "../../core/log/outcome.ts";
 import * as z from "../http/zod.ts";
 
 export const appendedExample = {
@@ -30,7 +30,7 @@ export const appendOutput = z
   })
   .meta({ ...z.named("Appended"), example: appendedExample });
 
-export function appendedJson(appended: Appended): z.infer<typeof appendOutput> {
+export function appendedJson(appended: AppendOutcome): z.infer<typeof appendOutput> {
   const { start, end, tail, index, term, timestamp, duplicate, closed, created } = appended;
   return { start, end, tail, index, term, timestamp, duplicate, closed, ...(created && { created }) };
 }

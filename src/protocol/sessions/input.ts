@@ -3,11 +3,11 @@ import type { ProducerTuple } from "../../core/log/types.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";
 import { delimitersIn, parseJson } from "../http/parse-json.ts";
-import type { Problem } from "../http/problem.ts";
+import type { ProblemError } from "../http/problem.ts";
 import { isProducerId } from "../http/producer-id.ts";
 import { invalidBody } from "../http/validation.ts";
 import * as z from "../http/zod.ts";
-import { batchOf, toBatch } from "../records/append-body.ts";
+import { packBatch, toBatch } from "../records/append-body.ts";
 import { liftRecords, type SentBatch } from "../records/json-batch.ts";
 import { batchSources, recordInput } from "../records/record-input.ts";
 import type { PageStart } from "../transport/requests.ts";
@@ -96,7 +96,7 @@ type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof app
 type Subject = { readonly id: number } | { readonly reader: number };
 
 /** An invalid request whose `id` or `reader` is valid. */
-type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: Problem };
+type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: ProblemError };
 
 /** The requests, which are answered in their order. */
 export type RequestMessage = AppendMessage | FollowMessage | z.output<typeof unfollow> | InvalidMessage;
@@ -149,7 +149,7 @@ function commonAppend(text: string, onParsed?: (values: number) => void): Append
 
 function withBatch(message: z.output<typeof clientMessage>, text: string): ClientMessage {
   if (message.kind !== "append") return message;
-  return { ...message, batch: () => batchOf(toBatch(message.records, batchSources(text))) };
+  return { ...message, batch: () => packBatch(toBatch(message.records, batchSources(text))) };
 }
 
 function jsonOf(text: string): unknown {

@@ -1,11 +1,11 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
-import type { Page } from "../transport/requests.ts";
+import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
 import { type ReaderEnd, type ReaderPosition, type SocketKind, sessionLimits } from "./protocol.ts";
 
 /** The first message of a session: the limits for its client. */
-export const welcomeText = textOf({
+export const WELCOME_TEXT = encodeServerMessage({
   kind: "welcome",
   requests_max: sessionLimits.requests,
   characters_max: sessionLimits.characters,
@@ -14,15 +14,15 @@ export const welcomeText = textOf({
   credit_max: sessionLimits.credit,
 });
 
-export const pingText = JSON.stringify({ kind: "ping" });
-export const pongText = textOf({ kind: "pong" });
+export const PING_TEXT = JSON.stringify({ kind: "ping" });
+export const PONG_TEXT = encodeServerMessage({ kind: "pong" });
 
 /** A reader has begun. */
 export function followingText(reader: number, { next, credit, catchUpTo = next }: ReaderPosition): string {
-  return textOf({ kind: "following", reader, next, log_tail: catchUpTo, credit });
+  return encodeServerMessage({ kind: "following", reader, next, log_tail: catchUpTo, credit });
 }
 
-export function textOf(message: ServerMessage): string {
+export function encodeServerMessage(message: ServerMessage): string {
   return JSON.stringify(message);
 }
 
@@ -34,7 +34,7 @@ interface ReaderOutput {
 
 /** The format of a reader's output. */
 export interface ReaderFormat {
-  records(reader: number, page: Page): ReaderOutput;
+  records(reader: number, page: PageResult): ReaderOutput;
   /** Says that the reader has sent what the log had when the reader began. Absent: the client sees that from `log_tail`. */
   readonly caughtUp?: (next: number) => Uint8Array;
   /** The last message of a reader. Null: it ends without one. */
@@ -51,7 +51,7 @@ export interface ReaderFormat {
  */
 export function caughtUpAfter(
   format: ReaderFormat,
-  { next }: Page,
+  { next }: PageResult,
   catchUpTo = Infinity,
 ): Uint8Array | undefined {
   return next >= catchUpTo ? format.caughtUp?.(next) : undefined;
@@ -64,7 +64,9 @@ export const messageFormat: ReaderFormat = {
     return kept.reader === reader ? kept.output : recordsOutput(reader, page);
   },
   end(reader, why, { next }) {
-    return textOf(why.kind === "dropped" ? { ...why, reader, resume: next } : { ...why, reader, next });
+    return encodeServerMessage(
+      why.kind === "dropped" ? { ...why, reader, resume: next } : { ...why, reader, next },
+    );
   },
 };
 
@@ -104,12 +106,12 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * The message for each page, for only one reader number, because most sessions use the same number. Messages for other numbers are
  * not kept, because there may be thousands.
  */
-const messages = new WeakMap<Page, { readonly reader: number; readonly output: ReaderOutput }>();
-const texts = new WeakMap<Page, { readonly text: string; readonly bytes: number }>();
-const chunks = new WeakMap<Page, Uint8Array>();
+const messages = new WeakMap<PageResult, { readonly reader: number; readonly output: ReaderOutput }>();
+const texts = new WeakMap<PageResult, { readonly text: string; readonly bytes: number }>();
+const chunks = new WeakMap<PageResult, Uint8Array>();
 
 /** A page goes to all live readers at the same position, and is formatted only once. */
-function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) => T): T {
+function onceForAll<T>(made: WeakMap<PageResult, T>, page: PageResult, make: (page: PageResult) => T): T {
   const before = made.get(page);
   if (before !== undefined) return before;
   const value = make(page);
@@ -117,19 +119,19 @@ function onceForAll<T>(made: WeakMap<Page, T>, page: Page, make: (page: Page) =>
   return value;
 }
 
-function recordsOutput(reader: number, page: Page): ReaderOutput {
+function recordsOutput(reader: number, page: PageResult): ReaderOutput {
   const { text, bytes } = onceForAll(texts, page, pageText);
   return { message: `{"kind":"records","reader":${reader},${text}`, bytes };
 }
 
-function pageText(page: Page): { readonly text: string; readonly bytes: number } {
+function pageText(page: PageResult): { readonly text: string; readonly bytes: number } {
   const end = `],"next":${page.next},"log_tail":${page.tail},"bytes":`;
   const sent = pageBytes(page, "json", `${snapshotMember(page)}"records":[`, end);
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 
 /** A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
-function pageEvents(page: Page): Uint8Array {
+function pageEvents(page: PageResult): Uint8Array {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
   if (page.snapshot)
     out.text(`id: ${page.from}\nevent: snapshot\ndata: ${snapshotJson(page.snapshot, true)}\n\n`);

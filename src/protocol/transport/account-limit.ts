@@ -20,7 +20,7 @@ export function accountLimitIn(error: unknown): AccountLimit | undefined {
   return accountLimits.find((limit) => String(error).includes(messages[limit]));
 }
 
-const dayMs = 86_400_000;
+const DAY_MS = 86_400_000;
 
 /** A limit as the API shows it. The platform does not say when a billing period ends. */
 export function describeLimit(name: AccountLimit, now: number) {
@@ -33,5 +33,5 @@ export function describeLimit(name: AccountLimit, now: number) {
   const detail =
     `The Cloudflare account has reached the free plan's daily limit of ${name.replace("-", " ")}. ` +
     "That ends at 00:00 UTC, or with the paid plan.";
-  return { name, until: (Math.floor(now / dayMs) + 1) * dayMs, detail };
+  return { name, until: (Math.floor(now / DAY_MS) + 1) * DAY_MS, detail };
 }

@@ -10,7 +10,7 @@ import type {
   Failure,
   OutcomeAnswer,
   OutcomesAnswer,
-  Page,
+  PageResult,
   Query,
   QueryAnswer,
   QueryRequest,
@@ -120,21 +120,24 @@ export const MISSING_LOG: LogId = toIndex(0);
 export const isMissing = (result: QueryResult): boolean =>
   result.kind === "page" && result.log === MISSING_LOG;
 
-export function isEmpty({ from, next }: Page): boolean {
+export function isEmptyPage({ from, next }: PageResult): boolean {
   return next <= from;
 }
 
 /** Whether the page reaches the end of a closed log, so that nothing will ever follow it. */
-export function isEnd({ next, tail, state }: Page): boolean {
+export function isEnd({ next, tail, state }: PageResult): boolean {
   return state.closed && next >= tail;
 }
 
 /** What a page says about its log. Unlike the page, this is small enough to keep while a reader waits. */
-export const withoutRecords = ({ snapshot: _, ...page }: Page): Page => ({ ...page, batches: [] });
+export const withoutRecords = ({ snapshot: _, ...page }: PageResult): PageResult => ({
+  ...page,
+  batches: [],
+});
 
 /** A page, and the committed index as of which it is true. */
 export interface FoundPage {
-  readonly page: Page;
+  readonly page: PageResult;
   readonly index: number;
 }
 

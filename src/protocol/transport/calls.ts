@@ -14,10 +14,10 @@ import { type After, Clocks } from "./time.ts";
 import { type CallLimits, nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, ms. */
-const graceMs = 500;
+const GRACE_MS = 500;
 
 /** How long a node has for a call that is not a request, such as for its status, ms. */
-const controlTimeoutMs = 5_000;
+const CONTROL_TIMEOUT_MS = 5_000;
 
 /** The paths that a node's object serves; no route from outside leads to them. */
 export const paths = {
@@ -117,7 +117,7 @@ async function askOnce<R extends Request>(
   const init = initWith(encodeCall({ request, ...options }, packShared));
   const decode = (bytes: Uint8Array): DatedReply<AnswerOf<R>> => decodeReply(request, bytes);
   try {
-    return await post(link, paths.call, init, options.timeoutMs + graceMs, decode);
+    return await post(link, paths.call, init, options.timeoutMs + GRACE_MS, decode);
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     const { refusal, limit } = error;
@@ -197,21 +197,21 @@ export async function openSocket(
   timeoutMs: number,
   after?: After,
 ): Promise<Response> {
-  const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
+  const url = `${ORIGIN}${paths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
   const { name, stub } = openLink(nodes, address);
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), { after });
 }
 
 /** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */
-export async function abortNode(
+export async function requestAbort(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
   erase = false,
 ): Promise<void> {
   const path = erase ? `${paths.abort}?erase` : paths.abort;
   // The object dies before it can answer.
-  await post(openLink(nodes, address), path, { body: "" }, graceMs, parse).catch(nullIfUnreachable);
+  await post(openLink(nodes, address), path, { body: "" }, GRACE_MS, parse).catch(nullIfUnreachable);
 }
 
 /** A call that is not a request. Its body and its answer are JSON, or empty. */
@@ -222,7 +222,7 @@ async function control<T>(
   sent?: object,
 ): Promise<T> {
   const body = sent === undefined ? "" : JSON.stringify(sent);
-  return post(openLink(nodes, address), path, { body }, controlTimeoutMs, parse<T>);
+  return post(openLink(nodes, address), path, { body }, CONTROL_TIMEOUT_MS, parse<T>);
 }
 
 function post<T>(
@@ -235,7 +235,7 @@ function post<T>(
   const { name, stub } = link;
   const use = async (signal: AbortSignal | null): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
-    const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
+    const response = await stub.fetch(ORIGIN + path, { method: "POST", ...init, signal });
     const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
     if (response.ok) return decode(body);
     // During a deployment, a node of the older version may not know the request. Then nothing has happened.
@@ -245,24 +245,24 @@ function post<T>(
   return reach(`node ${name}`, timeoutMs, use, link);
 }
 
-const origin = "https://node";
+const ORIGIN = "https://node";
 
 /** The path of a request to a node's object: one of `paths`. */
 export function pathOf({ url }: globalThis.Request): string {
   const query = url.indexOf("?");
-  return url.slice(origin.length, query === -1 ? undefined : query);
+  return url.slice(ORIGIN.length, query === -1 ? undefined : query);
 }
 
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;
 
 /** A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the call. */
-const bytesMax = 2_048;
+const BYTES_MAX = 2_048;
 
-const header = "Short-Body";
+const HEADER = "Short-Body";
 
 /** The headers that carry a body; null if it is too long for them. */
 export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
-  return body.length > bytesMax ? null : { [header]: body.toBase64() };
+  return body.length > BYTES_MAX ? null : { [HEADER]: body.toBase64() };
 }
 
 /** How a call carries its body: in the headers if it is short. `body` may be overwritten afterwards. */
@@ -273,6 +273,6 @@ function initWith(body: Uint8Array): RequestInit {
 
 /** The body in a message's headers; null if it has none there. */
 export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
-  const text = headers.get(header);
+  const text = headers.get(HEADER);
   return text === null ? null : Uint8Array.fromBase64(text);
 }

@@ -1,26 +1,26 @@
 /** What the Worker and the objects say to each other about a wrong set-up. */
 
-export const nodeClass = "TimberlineNode";
-export const runnerClass = "TimberlineRunner";
+export const NODE_CLASS = "TimberlineNode";
+export const RUNNER_CLASS = "TimberlineRunner";
 
 /** The class that each binding must lead to. */
 export const classOf = {
-  TIMBERLINE_NODES: nodeClass,
-  TIMBERLINE_RUNNERS: runnerClass,
+  TIMBERLINE_NODES: NODE_CLASS,
+  TIMBERLINE_RUNNERS: RUNNER_CLASS,
 } as const;
 
-export type Binding = keyof typeof classOf;
+export type BindingName = keyof typeof classOf;
 
 /** Both objects answer a request for this URL with the name of their class, and do nothing else. */
-export const classUrl = "https://timberline/class";
+export const CLASS_URL = "https://timberline/class";
 
 /** The line that fixes a binding. */
-export const howToBind = (binding: Binding): string =>
+export const howToBind = (binding: BindingName): string =>
   `In your Wrangler configuration, durable_objects.bindings needs ` +
   `{ "name": "${binding}", "class_name": "${classOf[binding]}" }.`;
 
 /** A node without SQLite throws this instead of starting. So no call to it can have had an effect. */
-export const noSqlite =
+export const NO_SQLITE =
   "TimberlineNode has no SQLite storage. In your Wrangler configuration, migrations needs " +
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
@@ -34,6 +34,6 @@ export function assertSqlite({ storage }: { storage: { sql: { databaseSize: numb
   } catch (error) {
     const isMissing =
       error instanceof TypeError || /SQL is not enabled|not backed by SQLite/.test(`${error}`);
-    throw isMissing ? new Error(noSqlite) : error;
+    throw isMissing ? new Error(NO_SQLITE) : error;
   }
 }

@@ -1,16 +1,16 @@
 import {
   type Codec,
   CodecError,
-  fromEntry,
   type Layout,
   listOf,
   pack,
-  toEntry,
+  packEntry,
   toList,
   toNatural,
   toRaftIndex,
   tuple,
   unpack,
+  unpackEntry,
 } from "../../core/log/packed.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { Fault } from "../../core/raft/types.ts";
@@ -24,7 +24,7 @@ const fault: Codec<Fault> = {
   write: (given) => Number(given === "damaged"),
   read: (field) => (field === 1 ? "damaged" : "storage-lost"),
 };
-const entries = listOf({ write: fromEntry, read: toEntry });
+const entries = listOf({ write: packEntry, read: unpackEntry });
 
 /**
  * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields. So the order of the

@@ -21,15 +21,15 @@ export const costMs = {
 } as const;
 
 /** How far a tenant may work ahead of its quota, ms. So a short burst does not wait. */
-const burstMs = 500;
+const BURST_MS = 500;
 
 /** How long a tenant counts as present after its last work, ms. */
-const presentMs = 10_000;
+const PRESENT_MS = 10_000;
 
 /** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
-const accountsMax = 10_000;
+const ACCOUNTS_MAX = 10_000;
 
-interface Account {
+interface RateBalance {
   /** When the tenant's quota has paid for all its work so far, ms. */
   paidAt: number;
   workMs: number;
@@ -58,7 +58,7 @@ export interface RateLimiterParts {
 export class RateLimiter {
   readonly #parts: RateLimiterParts;
   readonly #clock: Clock;
-  readonly #accounts = new Map<string, Account>();
+  readonly #accounts = new Map<string, RateBalance>();
   #lastTenant = "";
   #lastAt = Number.NEGATIVE_INFINITY;
   /** Until this time, more than one tenant is present. */
@@ -83,7 +83,7 @@ export class RateLimiter {
   /** Notes work that was done for a tenant: see `costMs`. */
   charge(tenant: string, ms: number): void {
     const now = this.#clock.now();
-    if (tenant !== this.#lastTenant) this.#sharedUntil = this.#lastAt + presentMs;
+    if (tenant !== this.#lastTenant) this.#sharedUntil = this.#lastAt + PRESENT_MS;
     this.#lastTenant = tenant;
     this.#lastAt = now;
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, now);
@@ -96,7 +96,7 @@ export class RateLimiter {
   /** How long until a tenant is within its quota again, ms; 0 if it is now. */
   waitMs(tenant: string): number {
     const account = this.#accounts.get(tenant);
-    return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - burstMs - this.#clock.now()));
+    return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - BURST_MS - this.#clock.now()));
   }
 
   /** How much work a tenant has had beyond its quota, ms. */
@@ -120,7 +120,7 @@ export class RateLimiter {
     };
   }
 
-  #arm(tenant: string, account: Account): void {
+  #arm(tenant: string, account: RateBalance): void {
     account.stopTimer();
     account.stopTimer = this.#parts.after(Math.max(1, this.waitMs(tenant)), () => {
       // Work that asks for another turn gets it from the next timer, so other events come in between.
@@ -134,8 +134,8 @@ export class RateLimiter {
     });
   }
 
-  #open(tenant: string, now: number): Account {
-    if (this.#accounts.size >= accountsMax)
+  #open(tenant: string, now: number): RateBalance {
+    if (this.#accounts.size >= ACCOUNTS_MAX)
       for (const [other, { paidAt, turns }] of this.#accounts)
         if (paidAt <= now && turns.size === 0) this.#accounts.delete(other);
     const account = { paidAt: now, workMs: 0, turns: new Set<() => void>(), stopTimer: () => {} };

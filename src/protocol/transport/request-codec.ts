@@ -8,7 +8,7 @@ import {
   type Answer,
   type Failure,
   failureReasons,
-  type Page,
+  type PageResult,
   type Reply,
   type Request,
 } from "./requests.ts";
@@ -56,7 +56,7 @@ function narrowed(answer: Answer): Answer {
 }
 
 /** A batch stays whole if the page needs more than half of it. Then a copy would save too little. */
-function within({ from, next }: Page, batch: StoredBatch): StoredBatch {
+function within({ from, next }: PageResult, batch: StoredBatch): StoredBatch {
   const first = Math.max(0, from - batch.start);
   const until = Math.min(batch.count, next - batch.start);
   if (until <= first || 2 * (until - first) > batch.count) return batch;

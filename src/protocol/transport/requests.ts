@@ -1,11 +1,11 @@
-import type { Limits, Quota, StoredAppSnapshot, Usage } from "../../core/log/metadata.ts";
+import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../core/log/metadata.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import type { Slots } from "../../core/log/slot.ts";
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
 import type { MetadataEntry } from "../../core/log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
-import type { ChangeRefusal, MembersChange } from "../../core/raft/membership.ts";
+import type { ChangeRefusal, ConfigurationChange } from "../../core/raft/membership.ts";
 import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
@@ -57,7 +57,7 @@ export interface RequestHeader {
   /** The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
   readonly tenant?: string;
   /** The limits in the request's token. */
-  readonly limits?: Limits;
+  readonly limits?: TenantLimits;
   /**
    * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A request that can't
    * create a log may name any slot of a shard, to look for its log there.
@@ -111,7 +111,7 @@ export interface TransferRequest {
 /** Asks the leader to change the members. */
 export interface MembersRequest {
   readonly kind: "members";
-  readonly change: MembersChange;
+  readonly change: ConfigurationChange;
 }
 
 /** Asks the leader to plan a split of its shard, or to cancel the split at a slot. */
@@ -366,12 +366,12 @@ export interface QueryAnswer<R extends QueryResult = QueryResult> {
 }
 
 export type QueryResult =
-  | Page
+  | PageResult
   | Description
   /** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
   | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
   | Names
-  | Logs
+  | LogsResult
   | MetadataList
   | Rows
   | Pulled
@@ -401,7 +401,7 @@ export interface Moved {
   readonly slot: number;
 }
 
-export interface Page {
+export interface PageResult {
   readonly kind: "page";
   readonly log: LogId;
   /** The first record of the page. The first batch may begin before it. */
@@ -460,7 +460,7 @@ export interface Names {
   readonly names: readonly string[];
 }
 
-export interface Logs {
+export interface LogsResult {
   readonly kind: "logs";
   readonly logs: readonly Description[];
   /** There may be more after this name; null: there are none. */
@@ -533,7 +533,7 @@ export const failureReasons = [
   "busy",
   /** The storage of a member has no room for more records or logs. */
   "storage-full",
-  /** The tenant has reached one of its `Limits`. */
+  /** The tenant has reached one of its `TenantLimits`. */
   "appends-limit",
   "bytes-limit",
   "logs-limit",

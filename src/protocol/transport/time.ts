@@ -71,7 +71,7 @@ export interface SpareController {
 }
 
 /** Whatever the runtime attaches to a signal for each call can't pile up beyond this many calls. */
-const usesMax = 100;
+const USES_MAX = 100;
 
 /**
  * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
@@ -91,7 +91,7 @@ export async function inTime<T>(
     return await use(signal);
   } finally {
     cancelTimer();
-    if (spares && uses < usesMax && !signal.aborted) spares.push({ controller, uses: uses + 1 });
+    if (spares && uses < USES_MAX && !signal.aborted) spares.push({ controller, uses: uses + 1 });
   }
 }
 
@@ -160,7 +160,7 @@ interface Exchange {
 }
 
 /** A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that time. */
-const quickMs = 1_000;
+const QUICK_MS = 1_000;
 
 /** The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump. */
 export class Clocks {
@@ -183,7 +183,7 @@ export class Clocks {
     const aheadMs = arrivedAt - sentAt + 1;
     const isRight = knownMs !== undefined && arrivedAt <= answeredAt + knownMs;
     if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
-    else if (answeredAt - sentAt <= quickMs) this.#aheadMs.set(node, aheadMs);
+    else if (answeredAt - sentAt <= QUICK_MS) this.#aheadMs.set(node, aheadMs);
     else this.#aheadMs.delete(node);
   }
 }

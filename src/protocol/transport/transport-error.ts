@@ -1,5 +1,5 @@
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
-import { NoSqliteError, noSqlite } from "./classes.ts";
+import { NO_SQLITE, NoSqliteError } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
 import { type After, inTime, type SpareController, within } from "./time.ts";
 
@@ -76,7 +76,7 @@ export async function reach<T>(
     if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);
     return await inTime(timeoutMs, use, after, spares);
   } catch (error) {
-    if (String(error).includes(noSqlite)) throw new NoSqliteError(noSqlite);
+    if (String(error).includes(NO_SQLITE)) throw new NoSqliteError(NO_SQLITE);
     throw toTransportError(error, callee);
   }
 }
@@ -103,8 +103,8 @@ function refusalIn(error: unknown): FailureReason | null {
   return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;
 }
 
-const minuteMs = 60_000;
-const linesPerMinuteMax = 100;
+const MINUTE_MS = 60_000;
+const LINES_PER_MINUTE_MAX = 100;
 
 /** What this isolate has logged in the current minute. */
 let logged = { since: 0, lines: new Set<string>() };
@@ -112,10 +112,10 @@ let logged = { since: 0, lines: new Set<string>() };
 /** Logs a line once a minute, because each heartbeat and each request fails in the same way. */
 function logRarely(line: string): void {
   const now = Date.now();
-  if (Math.abs(now - logged.since) >= minuteMs) logged = { since: now, lines: new Set() };
+  if (Math.abs(now - logged.since) >= MINUTE_MS) logged = { since: now, lines: new Set() };
   // Each internal error of the platform has a reference of its own.
   const key = line.replace(/reference = \w+/, "");
-  if (logged.lines.has(key) || logged.lines.size >= linesPerMinuteMax) return;
+  if (logged.lines.has(key) || logged.lines.size >= LINES_PER_MINUTE_MAX) return;
   logged.lines.add(key);
   console.warn(line);
 }

@@ -7,18 +7,18 @@ import { elsewhere, regionNames } from "../../client/wording/settings.ts";
 import { shardCounts } from "../../core/log/slot.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
 import { isShardSize, NODES_MAX } from "../../protocol/platform/placement.ts";
-import { Failure } from "./failure.ts";
+import { CliError } from "./failure.ts";
 
 /** Fills an empty command of Commander with its help, its inputs and its action. */
 type Definition = (command: Command) => void;
 
 /** An argument or an option, and how its value is found once the command line is parsed. */
-export interface Input<T> {
+export interface CommandParameter<T> {
   readonly declared: Argument | Option;
   valueIn(command: Command): T;
 }
 
-type Inputs = Readonly<Record<string, Input<unknown>>>;
+type Inputs = Readonly<Record<string, CommandParameter<unknown>>>;
 
 /** The values of inputs, under the same keys. An input that the user has left out has no key. */
 type Values<Takes extends Inputs, All = { [Key in keyof Takes]: ReturnType<Takes[Key]["valueIn"]> }> = {
@@ -88,7 +88,9 @@ export function argument<Syntax extends string, const T = string>(
   syntax: Syntax,
   about: string,
   parse?: Parser<T>,
-): NoInfer<Input<Value<Syntax, Syntax extends `<${string}` | `${string}...]` ? T : T | undefined>>> {
+): NoInfer<
+  CommandParameter<Value<Syntax, Syntax extends `<${string}` | `${string}...]` ? T : T | undefined>>
+> {
   const declared = new Argument(syntax, about);
   setParser(declared, parse);
   return {
@@ -107,7 +109,9 @@ export function option<
   about: string,
   parse?: Parser<T>,
   fallback?: Fallback,
-): NoInfer<Input<(Syntax extends `${string}>` ? Value<Syntax, T> : true) | Extract<Fallback, undefined>>> {
+): NoInfer<
+  CommandParameter<(Syntax extends `${string}>` ? Value<Syntax, T> : true) | Extract<Fallback, undefined>>
+> {
   const declared = new Option(syntax, about);
   setParser(declared, parse);
   if (fallback !== undefined) declared.default(declared.parseArg?.(fallback, undefined), fallback);
@@ -120,7 +124,11 @@ export const log = argument("<log>", "the name of the log");
 export const yes = option("-y, --yes", "do not ask");
 
 /** The option of a command about the nodes of one shard. */
-export const shardOption = option("--shard <ID>", "one of the cluster's shards, if it has several", shardId);
+export const shardOption = option(
+  "--shard <ID>",
+  "one of the cluster's shards, if it has several",
+  parseShardId,
+);
 
 /** The option of a command about the files of an existing project. */
 export const basePathOption = option(
@@ -136,7 +144,7 @@ function basePath(text: string): string {
   throw new InvalidArgumentError('It is a path such as /api/log, with no segment "." or "..".');
 }
 
-export function shardId(text: string): string {
+export function parseShardId(text: string): string {
   if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
   throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline shards` shows it.");
 }
@@ -232,7 +240,7 @@ export function regionList(text: string): readonly Region[] {
 const noteOn = (region: string): string =>
   region in elsewhere ? ` (no objects there: the node starts in ${elsewhere[region]})` : "";
 
-export const regionHelp = `Regions:\n${Object.entries(regionNames)
+export const REGION_HELP = `Regions:\n${Object.entries(regionNames)
   .map(([region, name]) => `  ${region.padEnd(8)} ${name}${noteOn(region)}`)
   .join("\n")}`;
 
@@ -246,6 +254,6 @@ export async function secretFrom(
 ): Promise<string | undefined> {
   if (isInput !== true) return variable || undefined;
   const secret = (await text(process.stdin)).trim();
-  if (secret === "") throw new Failure("The standard input is empty: there is no secret in it.");
+  if (secret === "") throw new CliError("The standard input is empty: there is no secret in it.");
   return secret;
 }

@@ -9,12 +9,12 @@ import { Timberline } from "../../client/timberline.ts";
 import { healthOf, lacksMajority } from "../../client/wording/health.ts";
 import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
 import { type GlobalOptions, globalOptions } from "./command.ts";
-import { Failure, sentenceOf } from "./failure.ts";
+import { CliError, sentenceOf } from "./failure.ts";
 import { say } from "./output.ts";
 
 /** The connections of a command to its cluster. */
 export interface Client {
-  readonly target: Target;
+  readonly target: ClusterAddress;
   readonly timberline: Timberline;
   /** A plain connection, for records whose text must stay as it is. */
   readonly connection: Connection;
@@ -22,13 +22,13 @@ export interface Client {
 
 /** The cluster that the options, the environment or the context name. No request is sent. */
 export function connect(given: GlobalOptions = globalOptions): Client {
-  const target = targetOf(given);
+  const target = clusterAddressOf(given);
   const options = { ...target, onAttempt: reportRetries(target) };
   return { target, timberline: new Timberline(options), connection: new Connection(options) };
 }
 
 /** The status of a cluster; null if there is none. It asks once, and prints nothing. */
-export function tryStatus(target: Target): Promise<ClusterStatus | null> {
+export function tryStatus(target: ClusterAddress): Promise<ClusterStatus | null> {
   const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
   return cluster.status().catch(() => null);
 }
@@ -50,7 +50,7 @@ const transientProblems: readonly Problem["kind"][] = [
  * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
  * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
  */
-function reportRetries(target: Target): (attempt: Attempt) => void {
+function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
   let isReported = false;
   let before: unknown;
   let limited = 0;
@@ -77,16 +77,16 @@ function reportRetries(target: Target): (attempt: Attempt) => void {
 }
 
 /** Where `timberline dev` keeps its cluster, below the folder in which it is started. */
-export const localData = ".timberline";
+export const LOCAL_DATA = ".timberline";
 
 /** The cluster that a command speaks to. */
-export interface Target {
+export interface ClusterAddress {
   readonly url: string;
   readonly token: string | undefined;
 }
 
 /** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
-export function targetOf({ url, context }: GlobalOptions): Target {
+export function clusterAddressOf({ url, context }: GlobalOptions): ClusterAddress {
   const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
   const name = given === undefined ? (context ?? readContexts().current) : null;
   const chosen = name === null ? undefined : contextNamed(name);
@@ -103,15 +103,15 @@ export function targetOf({ url, context }: GlobalOptions): Target {
 
 /**
  * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual local address. Throws
- * `Failure` if the cluster is stopped, because another cluster may have its address by now.
+ * `CliError` if the cluster is stopped, because another cluster may have its address by now.
  */
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {
-    const data = join(folder, localData);
+    const data = join(folder, LOCAL_DATA);
     const url = addressIn(data);
     if (typeof url === "string") return url;
     if (url === null)
-      throw new Failure(
+      throw new CliError(
         `The cluster in ${data} does not run. \`timberline dev\` starts it. To speak to another one, give its --url.`,
       );
   }
@@ -131,7 +131,7 @@ export function projectFolder(): string {
 export interface Contexts {
   /** The context to use if none is named; null: none. */
   readonly current: string | null;
-  readonly contexts: Readonly<Record<string, Target>>;
+  readonly contexts: Readonly<Record<string, ClusterAddress>>;
 }
 
 /** The file of the contexts, in the usual folder for settings. */
@@ -151,13 +151,13 @@ export function writeContexts(contexts: Contexts): void {
   replaceJson(file, contexts, 0o600);
 }
 
-/** A context by its name. Throws `Failure` if there is none. */
-export function contextNamed(name: string): Target {
+/** A context by its name. Throws `CliError` if there is none. */
+export function contextNamed(name: string): ClusterAddress {
   const { contexts } = readContexts();
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (context !== undefined) return context;
   const names = Object.keys(contexts);
   const others =
     names.length === 0 ? "`timberline context add` makes one." : `There are ${names.join(", ")}.`;
-  throw new Failure(`There is no context ${name}. ${others}`);
+  throw new CliError(`There is no context ${name}. ${others}`);
 }

@@ -25,22 +25,22 @@ export interface Load {
 }
 
 /** The most rows of an append: the entry, and one each in the indexes of logs and of producers. */
-export const rowsOfEntry = 3;
+export const ROWS_OF_ENTRY = 3;
 
 /** A trim stores the log's state, which is in six indexes. */
-const rowsOfTrim = 7;
+const ROWS_OF_TRIM = 7;
 
 /** The length of a run, and the widest gap within it, in entries: see `node/storage/sparse-index.ts`. */
 const [runSpan, runGapMax] = [64, 32];
 
 /** The sweeper checks at most this many logs in a pass. */
-const sweptLogsMax = 100;
+const SWEPT_LOGS_MAX = 100;
 
 /** How often a shard that stays awake collects garbage, s. */
-const collectS = 10;
+const COLLECT_S = 10;
 
 /** If a log gets no record for this long, its handler clears the outbox with an entry of its own, s. */
-const lingerS = 0.6;
+const LINGER_S = 0.6;
 
 /** The entries of one second, besides the appends. */
 export interface Entries {
@@ -62,8 +62,8 @@ export function entriesOf(load: Load): Entries {
   return {
     invocations,
     outputs,
-    clearings: logs / appendsPerS > lingerS ? outputs : 0,
-    trims: load.hasRetention ? Math.min(appendsPerS, Math.min(logs, sweptLogsMax) / sweepS) : 0,
+    clearings: logs / appendsPerS > LINGER_S ? outputs : 0,
+    trims: load.hasRetention ? Math.min(appendsPerS, Math.min(logs, SWEPT_LOGS_MAX) / sweepS) : 0,
   };
 }
 
@@ -88,12 +88,12 @@ export function entryRowsOf(load: Load, sleeps: boolean): number {
     2 * anchors(cursors, handlers * logs) +
     anchors(outputs, handlers) +
     anchors(outputs, handlers * logs);
-  const written = all + indexRows + trims * (rowsOfTrim - 1);
+  const written = all + indexRows + trims * (ROWS_OF_TRIM - 1);
   if (!load.hasRetention) return written;
 
   // Each deleted row is billed once. A collection also notes its progress, for the node and for each log.
   const deleted = appendsPerS + cursors + trims;
-  const collections = sleeps ? appendsPerS : 1 / collectS;
+  const collections = sleeps ? appendsPerS : 1 / COLLECT_S;
   return written + deleted + 6 * collections + 4 * Math.min(trims, logs * collections);
 }
 

@@ -1,17 +1,17 @@
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
-import { objectGb } from "../strict/rules.ts";
+import { OBJECT_GB } from "../strict/rules.ts";
 import { entriesOf, entryRowsOf, type Load } from "./cost-rows.ts";
 
 /** How long an object works on a request, apart from the calls that it waits for, s. */
-const handledS = 0.002;
+const HANDLED_S = 0.002;
 
 const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
 
 /** How long a timer keeps a node active after its last work, s. */
-const lingerS = 0.1;
+const LINGER_S = 0.1;
 
 /** A follower draws a new election timeout with each message, and sets its alarm again if that is earlier. */
-const setsOfElectionAlarm = 2.5;
+const SETS_OF_ELECTION_ALARM = 2.5;
 
 /** What a cluster with the settings of production does in a second, without `deferredRowsOf`. */
 export function workOf(load: Load): Work {
@@ -27,14 +27,14 @@ export function workOf(load: Load): Work {
   const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
   // Concurrent calls overlap, so a node is active for at most one second in each second.
   const waitedS = (calls: number, events: number): number =>
-    Math.min(1, (calls * roundTripMs) / 1_000 + events * lingerS);
+    Math.min(1, (calls * roundTripMs) / 1_000 + events * LINGER_S);
   const leaderS = waitedS(base.calls + rounds, appendsPerS);
   // A follower that has just woken has a timer in place of its alarm, until it sleeps again.
   const followersS = sleeps ? (nodes - 1) * waitedS(appendsPerS + rounds, 0) : waitedS(forwarded, 0);
   return {
     requests,
     rows: base.rows + nodes * entryRowsOf(load, sleeps) + (sleeps ? forwarded : 0),
-    activeS: leaderS + followersS + requests * handledS,
+    activeS: leaderS + followersS + requests * HANDLED_S,
   };
 }
 
@@ -65,7 +65,7 @@ function awake({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
   const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
   const notified = readersAtFollowers(nodes, readers);
   const requests = appendsPerS * (1 + followers + notified) + heartbeats * followers + alarms + elections;
-  return { requests, rows: alarms + elections * setsOfElectionAlarm, calls: appendsPerS + heartbeats };
+  return { requests, rows: alarms + elections * SETS_OF_ELECTION_ALARM, calls: appendsPerS + heartbeats };
 }
 
 /** The followers that have readers. */
@@ -88,16 +88,16 @@ interface Price {
   readonly each: number;
 }
 
-const million = 1_000_000;
+const MILLION = 1_000_000;
 
 /** The Workers Paid plan in 2026: docs/explanation/cost.md has the sources. */
 export const prices = {
   plan: 5,
-  requests: { included: million, each: 0.15 / million },
-  rows: { included: 50 * million, each: 1 / million },
-  activeS: { included: 400_000 / objectGb, each: (12.5 / million) * objectGb },
+  requests: { included: MILLION, each: 0.15 / MILLION },
+  rows: { included: 50 * MILLION, each: 1 / MILLION },
+  activeS: { included: 400_000 / OBJECT_GB, each: (12.5 / MILLION) * OBJECT_GB },
   storedGb: { included: 5, each: 0.2 },
-  workerRequests: { included: 10 * million, each: 0.3 / million },
+  workerRequests: { included: 10 * MILLION, each: 0.3 / MILLION },
 } as const satisfies Record<string, number | Price>;
 
 /** The price of an amount in a month, $. */

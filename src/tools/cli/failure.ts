@@ -16,7 +16,7 @@ export const exitCodes = {
 } as const;
 
 /** A command can't go on; the message says why, and what to do. */
-export class Failure extends Error {
+export class CliError extends Error {
   override readonly name = "Failure";
   readonly exitCode: number;
 
@@ -26,10 +26,10 @@ export class Failure extends Error {
   }
 }
 
-export const helpAdvice = "Add --help to see how it is used.";
+export const HELP_ADVICE = "Add --help to see how it is used.";
 
 /** The failure of a command line whose options don't fit together. */
-export const misuse = (message: string) => new Failure(`${message}\n${helpAdvice}`, exitCodes.wrongUsage);
+export const misuse = (message: string) => new CliError(`${message}\n${HELP_ADVICE}`, exitCodes.wrongUsage);
 
 /** Advice for the problems whose own text is written for programs. */
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
@@ -78,7 +78,7 @@ export function sentenceOf(error: unknown): string {
 export function exitCodeOf(error: unknown): number {
   // Commander has its own codes, and ends with 0 after `--help`.
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.done : exitCodes.wrongUsage;
-  if (error instanceof Failure) return error.exitCode;
+  if (error instanceof CliError) return error.exitCode;
   if (error instanceof OutcomeUnknownError) return exitCodes.unknown;
   const isRefused = error instanceof TimberlineError && refusals.includes(error.problem.kind);
   return isRefused ? exitCodes.refused : exitCodes.failed;

@@ -7,7 +7,7 @@ import { Presets, SingleBar } from "cli-progress";
 import Table from "cli-table3";
 import { visible, visibleLines } from "../../client/wording/text.ts";
 import { globalOptions } from "./command.ts";
-import { exitCodes, Failure } from "./failure.ts";
+import { CliError, exitCodes } from "./failure.ts";
 
 /** Tells the user something that is not the answer: on standard error, so that programs never read it. Null says nothing. */
 export function say(message: string | null): void {
@@ -15,7 +15,7 @@ export function say(message: string | null): void {
 }
 
 /** Writes a part of the answer, and waits while its reader is slower. */
-export async function write(chunk: string | Uint8Array): Promise<void> {
+export async function writeOutput(chunk: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(chunk)) await once(process.stdout, "drain");
 }
 
@@ -38,9 +38,10 @@ export function endWithReader(): void {
  * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
  * formats it. Anyone may have written the strings in the value, so they pass through `visible` before `text` gets them.
  */
-export async function answer<T>(value: T, text: (value: T) => string): Promise<void> {
-  if (globalOptions.json) for (const one of [value].flat()) await write(`${visible(JSON.stringify(one))}\n`);
-  else await write(`${text(JSON.parse(JSON.stringify(value), escapeStrings))}\n`);
+export async function printOutput<T>(value: T, text: (value: T) => string): Promise<void> {
+  if (globalOptions.json)
+    for (const one of [value].flat()) await writeOutput(`${visible(JSON.stringify(one))}\n`);
+  else await writeOutput(`${text(JSON.parse(JSON.stringify(value), escapeStrings))}\n`);
 }
 
 const escapeStrings = (_key: string, value: unknown) => (typeof value === "string" ? visible(value) : value);
@@ -101,28 +102,28 @@ export function resumable<T>(
 }
 
 /** Tells that `done` of `total` things are done. */
-export type Progress = (done: number, total: number) => void;
+export type ProgressReporter = (done: number, total: number) => void;
 
-const plainLineMs = 5_000;
+const PLAIN_LINE_MS = 5_000;
 
 /** Shows on standard error how far `body` is: a bar on a terminal, otherwise a line now and then. */
 export function withProgress<T>(
   verb: string,
-  body: (progress: Progress) => Promise<T>,
+  body: (progress: ProgressReporter) => Promise<T>,
   unit = "records",
 ): Promise<T> {
   const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
   // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
   const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
   const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
-  const draw: Progress = (done, total) => {
+  const draw: ProgressReporter = (done, total) => {
     if (!bar.isActive) bar.start(total, done);
     bar.setTotal(total);
     bar.update(done);
   };
   let shownAt = performance.now();
-  const tell: Progress = (done, total) => {
-    if (performance.now() - shownAt < plainLineMs) return;
+  const tell: ProgressReporter = (done, total) => {
+    if (performance.now() - shownAt < PLAIN_LINE_MS) return;
     shownAt = performance.now();
     say(`${verb} ${done}/${total} ${unit}`);
   };
@@ -134,20 +135,21 @@ export function quoted(word: string): string {
   return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Says what will happen, and asks. Throws `Failure` if the answer is no, or nobody is there to ask. */
-export async function confirm(warning: string, yes: true | undefined): Promise<void> {
+/** Says what will happen, and asks. Throws `CliError` if the answer is no, or nobody is there to ask. */
+export async function askToConfirm(warning: string, yes: true | undefined): Promise<void> {
   if (yes === true) return;
-  if (!process.stdin.isTTY) throw new Failure(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
+  if (!process.stdin.isTTY)
+    throw new CliError(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
   const said = await ask(`${warning} Go on? (y/N) `);
-  if (!/^y(es)?$/i.test(said)) throw new Failure("Nothing was done.");
+  if (!/^y(es)?$/i.test(said)) throw new CliError("Nothing was done.");
 }
 
-/** Asks for the name of the cluster, unless it is `given`. Throws `Failure` if the name is wrong. */
+/** Asks for the name of the cluster, unless it is `given`. Throws `CliError` if the name is wrong. */
 export async function confirmByName(name: string, given: string | undefined): Promise<void> {
   if (given === undefined && !process.stdin.isTTY)
-    throw new Failure(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
+    throw new CliError(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
   if ((given ?? (await ask("Type the name of the cluster to go on: "))) !== name)
-    throw new Failure(`Nothing was done: that is not the name of the cluster, ${name}.`);
+    throw new CliError(`Nothing was done: that is not the name of the cluster, ${name}.`);
 }
 
 /** One line from the terminal. */

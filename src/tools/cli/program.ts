@@ -18,7 +18,7 @@ import { shards } from "./commands/shards.ts";
 import { snapshot } from "./commands/snapshot.ts";
 import { doctor, status } from "./commands/status.ts";
 import { tenants, token } from "./commands/tenants.ts";
-import { helpAdvice } from "./failure.ts";
+import { HELP_ADVICE } from "./failure.ts";
 
 /** All commands, below the headings of the help and in its order. */
 const sections = {
@@ -55,7 +55,7 @@ export function makeProgram(): Command {
     .description("A replicated log on Cloudflare Durable Objects.")
     .version(manifest().version)
     .configureHelp({ showGlobalOptions: true })
-    .showHelpAfterError(helpAdvice)
+    .showHelpAfterError(HELP_ADVICE)
     .exitOverride()
     .hook("preAction", (_, command) => assertNamed(command));
   addGlobalOptions(program);

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readJson } from "../local/data-lock.ts";
-import { compatibilityDate, honoRanges, manifest } from "../local/manifest.ts";
+import { COMPATIBILITY_DATE, honoRanges, manifest } from "../local/manifest.ts";
 
 const ROOT = resolve(fileURLToPath(new URL("../../..", import.meta.url)));
 const TEMPLATE = join(ROOT, "templates/project");
@@ -26,7 +26,7 @@ export function makeProject(
     hono: honoRanges().newest,
     name: workerName(directory),
     timberline: ownDependency(),
-    compatibilityDate,
+    compatibilityDate: COMPATIBILITY_DATE,
   };
   const files = readdirSync(TEMPLATE).map((name) => ({
     // npm leaves a .gitignore out of a package, so the template calls it _gitignore.

@@ -6,8 +6,8 @@ import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
-import { carry, delayHeader, type Endpoint, network, Path } from "./network.ts";
-import { distancePath, isolateHeader, regionFaults, regionHeader } from "./protocol.ts";
+import { carry, DELAY_HEADER, type Endpoint, network, Path } from "./network.ts";
+import { DISTANCE_PATH, ISOLATE_HEADER, REGION_HEADER, regionFaults } from "./protocol.ts";
 
 interface Env {
   readonly TIMBERLINE_REGIONS: string;
@@ -54,7 +54,7 @@ function seenFrom(here: Endpoint, env: Env): Env {
   return { ...env, ...Object.fromEntries(namespaces.map(([name, one]) => [name, distant(name, one)])) };
 }
 
-const restartUrl = "https://distance/restart";
+const RESTART_URL = "https://distance/restart";
 
 type ObjectClass = new (
   ctx: DurableObjectState,
@@ -69,8 +69,8 @@ export function distantObject(Near: ObjectClass): ObjectClass {
     }
 
     override async fetch(request: Request): Promise<Response> {
-      if (request.url === restartUrl) this.ctx.abort("a crash was asked for");
-      const delayMs = Number(request.headers.get(delayHeader));
+      if (request.url === RESTART_URL) this.ctx.abort("a crash was asked for");
+      const delayMs = Number(request.headers.get(DELAY_HEADER));
       if (delayMs > 0) await scheduler.wait(delayMs);
       return super.fetch(request);
     }
@@ -99,8 +99,8 @@ export function distantWorker(program: Program): Program {
   return {
     ...program,
     fetch(request, env, ctx) {
-      if (new URL(request.url).pathname.startsWith(distancePath)) return control(request, env);
-      const region = request.headers.get(regionHeader) ?? defaultRegion(env);
+      if (new URL(request.url).pathname.startsWith(DISTANCE_PATH)) return control(request, env);
+      const region = request.headers.get(REGION_HEADER) ?? defaultRegion(env);
       if (!isRegion(region)) return expected(regions);
       const { latitude, longitude } = locations[region];
       const cf = { latitude: String(latitude), longitude: String(longitude) };
@@ -111,7 +111,7 @@ export function distantWorker(program: Program): Program {
 }
 
 /** Beyond this many isolates, the one that was unused for the longest time is evicted. */
-const isolatesMax = 24;
+const ISOLATES_MAX = 24;
 
 /**
  * A Worker with the memory of several isolates. `start` evaluates the Worker's module once more. `first` serves the requests that
@@ -122,12 +122,12 @@ export function inIsolates(first: Program, start: () => Program): Program {
   return {
     ...first,
     fetch(request, env, ctx) {
-      const key = [regionHeader, isolateHeader].map((name) => request.headers.get(name)).join("/");
+      const key = [REGION_HEADER, ISOLATE_HEADER].map((name) => request.headers.get(name)).join("/");
       const isolate = key === "/" ? first : (isolates.get(key) ?? start());
       isolates.delete(key);
       isolates.set(key, isolate);
       const [oldest = ""] = isolates.keys();
-      if (isolates.size > isolatesMax) isolates.delete(oldest);
+      if (isolates.size > ISOLATES_MAX) isolates.delete(oldest);
       return isolate.fetch(request, env, ctx);
     },
   };
@@ -143,7 +143,7 @@ async function control(request: Request, env: Env): Promise<Response> {
     return new Response("No web page may do this. If the cluster asks for tokens, send the admin token.\n", {
       status: 403,
     });
-  const [route, region = ""] = new URL(request.url).pathname.slice(distancePath.length).split("/");
+  const [route, region = ""] = new URL(request.url).pathname.slice(DISTANCE_PATH.length).split("/");
   if ((route === "faults" || route === "restart") && !isRegion(region)) return expected(regions);
   const refusal = await change(`${request.method} ${route}`, region, body, env);
   const state = { ...network, faults: Object.fromEntries(network.faults), client: defaultRegion(env) };
@@ -168,7 +168,7 @@ async function change(route: string, region: string, body: string, env: Env): Pr
     case "POST restart": {
       const hit = [...objects.values()].filter((end) => end.region === region);
       // Each object dies before it can answer.
-      await Promise.allSettled(hit.map((end) => end.stubIn?.(env).fetch(restartUrl, { method: "POST" })));
+      await Promise.allSettled(hit.map((end) => end.stubIn?.(env).fetch(RESTART_URL, { method: "POST" })));
       return null;
     }
     case "PUT client":

@@ -21,7 +21,7 @@ export const network = {
 };
 
 /** How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only for another one. */
-const pollMs = 50;
+const POLL_MS = 50;
 
 /** One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`. */
 export class Path {
@@ -56,14 +56,14 @@ export class Path {
     if (delayMs > 0) await scheduler.wait(delayMs, { signal });
     while (!this.isOpen) {
       this.#throwIfFailed();
-      await scheduler.wait(pollMs, { signal });
+      await scheduler.wait(POLL_MS, { signal });
     }
   }
 
   /** Waits until `work` has ended in any way. Throws if the path fails before that. */
   async watch(work: Promise<unknown>): Promise<void> {
     const ended = Promise.allSettled([work]);
-    while (!(await Promise.race([ended, scheduler.wait(pollMs)]))) this.#throwIfFailed();
+    while (!(await Promise.race([ended, scheduler.wait(POLL_MS)]))) this.#throwIfFailed();
   }
 
   get #isWithinRegion(): boolean {
@@ -79,7 +79,7 @@ export class Path {
 const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.get(region) : undefined);
 
 /** Tells an object how long a call still travels, ms. */
-export const delayHeader = "Local-Delay";
+export const DELAY_HEADER = "Local-Delay";
 
 /**
  * Carries a call and its answer. The receiver waits for the way there, and the sender for the way back. So the call is sent in the
@@ -94,7 +94,7 @@ export async function carry(
   const { pathname } = new URL(request.url);
   network.calls[pathname] = (network.calls[pathname] ?? 0) + 1;
   if (!there.isOpen) await there.travel(0, request.signal);
-  request.headers.set(delayHeader, String(there.nextDelayMs()));
+  request.headers.set(DELAY_HEADER, String(there.nextDelayMs()));
   const answer = stub.fetch(request);
   await back.watch(answer);
   // An error travels like an answer.

@@ -22,4 +22,4 @@ export const howToInstall = (tool: string): string =>
   `npm install --save-dev ${tool}@${manifest().devDependencies[tool]}`;
 
 /** A local cluster behaves like a cluster that is deployed with this date. It repeats wrangler.toml, which the package does not have. */
-export const compatibilityDate = "2026-10-20";
+export const COMPATIBILITY_DATE = "2026-10-20";

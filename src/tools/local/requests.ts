@@ -1,7 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Leadership } from "../../client/cluster.ts";
-import { distancePath, type RegionFault } from "../distance/protocol.ts";
-import { type Conditions, controlPath, type Usage } from "../strict/rules.ts";
+import { DISTANCE_PATH, type RegionFault } from "../distance/protocol.ts";
+import { type BilledUsage, CONTROL_PATH, type Conditions } from "../strict/rules.ts";
 
 /** How long one attempt may take, ms: longer than the server tries to find a leader. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
@@ -113,10 +113,10 @@ abstract class Control<State> {
 }
 
 /** Controls the strict runtime under a local cluster. Its calls are not billed, and wake no object. */
-export class Platform extends Control<Usage> {
-  protected readonly path = controlPath;
+export class Platform extends Control<BilledUsage> {
+  protected readonly path = CONTROL_PATH;
 
-  usage(): Promise<Usage> {
+  usage(): Promise<BilledUsage> {
     return this.ask("GET", "usage");
   }
 
@@ -146,7 +146,7 @@ export class Platform extends Control<Usage> {
  * of the process forgets it all.
  */
 export class Distance extends Control<{ readonly calls: Record<string, number> }> {
-  protected readonly path = distancePath;
+  protected readonly path = DISTANCE_PATH;
 
   async fault(region: string, fault: RegionFault): Promise<void> {
     await this.ask("PUT", `faults/${region}`, fault);

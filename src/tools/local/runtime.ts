@@ -5,8 +5,8 @@ import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { basename, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { MiniflareOptions } from "miniflare";
-import { type Conditions, refusalNotice } from "../strict/rules.ts";
-import { compatibilityDate } from "./manifest.ts";
+import { type Conditions, REFUSAL_NOTICE } from "../strict/rules.ts";
+import { COMPATIBILITY_DATE } from "./manifest.ts";
 import { loadMiniflare } from "./miniflare.ts";
 import { modulesOf } from "./worker-script.ts";
 
@@ -118,7 +118,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
       {
         config: {
           name,
-          compatibilityDate,
+          compatibilityDate: COMPATIBILITY_DATE,
           compatibilityFlags: ["enable_request_signal", "no_web_socket_compression"],
           manifest: await modulesOf(
             options.script,
@@ -143,7 +143,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
 
 /** Whether a message is workerd's long dump of an object that was crashed by request, or that found the disk full. */
 const isCrashDump = ({ message }: Logged): boolean =>
-  !message.startsWith(refusalNotice) &&
+  !message.startsWith(REFUSAL_NOTICE) &&
   /^NOSENTRY|a crash was asked for|SQLITE_FULL|SQLITE_IOERR_SHMSIZE/.test(message);
 
 function printLog({ level, message }: Logged): void {
@@ -189,8 +189,8 @@ function guardRuntime() {
 }
 
 /** Room for the other files that SQLite writes next to a database, bytes. */
-const journalBytes = 16_777_216;
-const quotaBytesMin = 1_000_000;
+const JOURNAL_BYTES = 16_777_216;
+const QUOTA_BYTES_MIN = 1_000_000;
 
 /**
  * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a node refuses records
@@ -199,23 +199,23 @@ const quotaBytesMin = 1_000_000;
 export function diskQuota(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
   const used = files.reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
-  const quota = Math.floor((freeBytes(directory) + used) / nodes) - journalBytes;
-  return Math.max(quotaBytesMin, quota);
+  const quota = Math.floor((freeBytes(directory) + used) / nodes) - JOURNAL_BYTES;
+  return Math.max(QUOTA_BYTES_MIN, quota);
 }
 
 /** The free space below which the disk counts as full, bytes. Then a batch may not find room on all nodes. */
-const fullBytes = 4_194_304;
+const FULL_BYTES = 4_194_304;
 /** How often the free space is looked at, ms. */
-const diskPollMs = 1_000;
+const DISK_POLL_MS = 1_000;
 
 /** Reports a full disk, because the nodes then just fail. Returns a function that stops watching. */
 function watchDisk(directory: string, tell: (message: string) => void): () => void {
   let wasFull = false;
   const timer = setInterval(() => {
-    const isFull = existsSync(directory) && freeBytes(directory) < fullBytes;
+    const isFull = existsSync(directory) && freeBytes(directory) < FULL_BYTES;
     if (isFull && !wasFull) tell(`The disk of ${directory} is full. The cluster goes on once there is room.`);
     wasFull = isFull;
-  }, diskPollMs).unref();
+  }, DISK_POLL_MS).unref();
   return () => clearInterval(timer);
 }
 

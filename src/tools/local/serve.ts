@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import getPort from "get-port";
 import { count } from "../../client/wording/text.ts";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
-import { distancePath } from "../distance/protocol.ts";
+import { DISTANCE_PATH } from "../distance/protocol.ts";
 import { type ClusterOptions, shardsAsked, startLocked } from "./cluster.ts";
 import { lockDataDirectory } from "./data-lock.ts";
 import { bearer, currentLeader, untilServed } from "./requests.ts";
@@ -31,7 +31,7 @@ interface ServeOptions {
 }
 
 /** Runs a cluster until this program is interrupted, and prints what its user needs to know. */
-export async function serve(options: ServeOptions): Promise<void> {
+export async function serveLocally(options: ServeOptions): Promise<void> {
   const signal = interruption();
   const path = resolve(options.data);
   const shards = shardsAsked(options.vars);
@@ -71,8 +71,8 @@ export async function serve(options: ServeOptions): Promise<void> {
 
 const distanceAdvice = (url: string): string => `The regions are far apart. Let one hang, and heal it:
 
-  curl -X PUT -d hang ${url}${distancePath}faults/wnam
-  curl -X DELETE ${url}${distancePath}faults/wnam
+  curl -X PUT -d hang ${url}${DISTANCE_PATH}faults/wnam
+  curl -X DELETE ${url}${DISTANCE_PATH}faults/wnam
 `;
 
 function onLate(url: string): void {

@@ -1,10 +1,10 @@
 import { pause } from "../../client/pause.ts";
-import { recordBytes } from "./protocol.ts";
+import { TRIAL_RECORD_BYTES } from "./protocol.ts";
 
-export const burstAppends = 100;
+export const BURST_APPENDS = 100;
 
 /** Without a gap all appends could arrive before the first goes to the leader. That would hide a session that waits, ms. */
-const gapMs = 2;
+const GAP_MS = 2;
 
 /** What the WebSockets of Node and of workerd have in common. */
 interface Socket {
@@ -18,10 +18,12 @@ export function slowestOfBurst(socket: Socket, log: string): Promise<number> {
   const sentAt: number[] = [];
   const tookMs: number[] = [];
   const send = async (): Promise<void> => {
-    for (let id = 0; id < burstAppends; id += 1) {
+    for (let id = 0; id < BURST_APPENDS; id += 1) {
       sentAt.push(performance.now());
-      socket.send(JSON.stringify({ kind: "append", id, log, records: [{ data: "x".repeat(recordBytes) }] }));
-      await pause(gapMs);
+      socket.send(
+        JSON.stringify({ kind: "append", id, log, records: [{ data: "x".repeat(TRIAL_RECORD_BYTES) }] }),
+      );
+      await pause(GAP_MS);
     }
   };
   return new Promise<number>((resolve, reject) => {
@@ -32,7 +34,7 @@ export function slowestOfBurst(socket: Socket, log: string): Promise<number> {
       if (kind === "welcome") send().catch(reject);
       else if (kind === "appended") tookMs.push(performance.now() - (sentAt[id] ?? 0));
       else reject(new Error(text));
-      if (tookMs.length === burstAppends) resolve(Math.max(...tookMs));
+      if (tookMs.length === BURST_APPENDS) resolve(Math.max(...tookMs));
     });
   }).finally(() => socket.close(1000));
 }

@@ -12,7 +12,7 @@ export const trialObjects = {
 export const trialPaths = { probe: "/rehearsal/probe", reset: "/rehearsal/reset" } as const;
 
 /** The log in which latencies are measured. */
-export const probedLog = "latency";
+export const PROBED_LOG = "latency";
 
 /** The handler of the step "slow handlers", and its logs. */
 export const slowHandler = {
@@ -27,7 +27,7 @@ export const slowHandler = {
 } as const;
 
 /** A request of a client, whose latency is measured. */
-export type Operation = "append" | "first" | "linearizable" | "local";
+export type TimedOperation = "append" | "first" | "linearizable" | "local";
 
 /** For a while, all calls to a node and from it hang, or fail at once. */
 export interface Outage {
@@ -44,20 +44,21 @@ export interface Outage {
  */
 export interface ProbeRequest {
   readonly region: string;
-  readonly op: Operation | "burst" | Outage | number;
+  readonly op: TimedOperation | "burst" | Outage | number;
 }
 
 /** The size of each record in a rehearsal. */
-export const recordBytes = 100;
+export const TRIAL_RECORD_BYTES = 100;
 
 export function perform(
   client: Timberline,
   name: string,
-  op: Operation,
+  op: TimedOperation,
   signal?: AbortSignal,
 ): Promise<unknown> {
   const log = client.log(op === "first" ? `${name}-${crypto.randomUUID()}` : name);
-  if (op === "append" || op === "first") return log.append({ data: "x".repeat(recordBytes) }, { signal });
+  if (op === "append" || op === "first")
+    return log.append({ data: "x".repeat(TRIAL_RECORD_BYTES) }, { signal });
   return log.page({ from: { last: 1 }, consistency: op, signal });
 }
 

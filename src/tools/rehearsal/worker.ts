@@ -11,11 +11,11 @@ import type { NodeEnv } from "../../node/timberline-node.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { locations, type Region } from "../../protocol/platform/regions.ts";
-import { abortNode, linkTo, pathOf, paths } from "../../protocol/transport/calls.ts";
+import { linkTo, pathOf, paths, requestAbort } from "../../protocol/transport/calls.ts";
 import { serveOwn } from "../../worker/own-client.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
-import { type Outage, type ProbeRequest, perform, probedLog, timed, trialPaths } from "./protocol.ts";
+import { type Outage, PROBED_LOG, type ProbeRequest, perform, timed, trialPaths } from "./protocol.ts";
 import { declareSlowHandler } from "./slow-handler.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
@@ -26,8 +26,8 @@ interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;
 }
 
-const echoPath = "/echo";
-const outagePath = "/outage";
+const ECHO_PATH = "/echo";
+const OUTAGE_PATH = "/outage";
 
 /** The bootstrap has placed the nodes, so they need no region here. */
 const addressOf = (env: Pick<Env, "TIMBERLINE_CLUSTER">, id: number) => ({
@@ -44,7 +44,7 @@ export default {
     if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
     if (pathname === trialPaths.reset) {
-      await abortNode(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
+      await requestAbort(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
     }
     const wanted = await request.json<ProbeRequest>();
@@ -95,13 +95,13 @@ export class TimberlineNode extends PlainNode {
   override async fetch(request: Request): Promise<Response> {
     const path = pathOf(request);
     if (path === paths.abort) this.ctx.abort("a crash was asked for");
-    if (path === outagePath) this.#uplink.cut(await request.json<Outage>());
-    if (path === outagePath || path === echoPath) return new Response(null);
+    if (path === OUTAGE_PATH) this.#uplink.cut(await request.json<Outage>());
+    if (path === OUTAGE_PATH || path === ECHO_PATH) return new Response(null);
     return this.#uplink.pass(() => super.fetch(request));
   }
 }
 
-const ownUrl = "https://timberline";
+const OWN_URL = "https://timberline";
 
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
@@ -110,29 +110,31 @@ export class Probe extends DurableObject<TrialEnv> {
   }
 
   async #measure({ region, op }: ProbeRequest): Promise<number> {
-    if (typeof op === "number") return timed(() => this.#call(op, echoPath));
+    if (typeof op === "number") return timed(() => this.#call(op, ECHO_PATH));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
     const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };
     const fetch = (url: string, init: RequestInit) => serveOwn(new Request(url, { ...init, cf }), this.env);
-    const client = new Timberline({ url: ownUrl, fetch });
+    const client = new Timberline({ url: OWN_URL, fetch });
     if (typeof op === "object") return this.#during(op, client);
-    if (op !== "burst") return timed(() => perform(client, probedLog, op));
-    const { webSocket, status } = await fetch(`${ownUrl}/v1/sessions`, { headers: { Upgrade: "websocket" } });
+    if (op !== "burst") return timed(() => perform(client, PROBED_LOG, op));
+    const { webSocket, status } = await fetch(`${OWN_URL}/v1/sessions`, {
+      headers: { Upgrade: "websocket" },
+    });
     if (webSocket === null) throw new Error(`The session was refused with ${status}.`);
     webSocket.accept();
-    return slowestOfBurst(webSocket, probedLog);
+    return slowestOfBurst(webSocket, PROBED_LOG);
   }
 
   /** The probe begins the outage itself, so that its requests meet all of it. */
   async #during(outage: Outage, client: Timberline): Promise<number> {
-    const append = () => perform(client, probedLog, "append");
+    const append = () => perform(client, PROBED_LOG, "append");
     if (outage.isAwake) await append().then(append);
-    await this.#call(outage.node, outagePath, { method: "POST", body: JSON.stringify(outage) });
+    await this.#call(outage.node, OUTAGE_PATH, { method: "POST", body: JSON.stringify(outage) });
     return timed(() =>
       Promise.all([
         append(),
-        perform(client, probedLog, "linearizable"),
+        perform(client, PROBED_LOG, "linearizable"),
         client.logsPage({ limit: 1 }),
         client.cluster().status(),
       ]),

@@ -1,16 +1,16 @@
 import {
   type Billed,
+  type BilledUsage,
   type Conditions,
   limits,
   plans,
+  REFUSAL_NOTICE,
   type Rule,
-  refusalNotice,
   refusals,
-  type Usage,
 } from "./rules.ts";
 
 /** What the platform knows about an object. It outlasts the object's instances, so it must not keep their memory alive. */
-export interface Placement {
+export interface ObjectPlacement {
   name: string | undefined;
   bytes: number;
   /** The object is reset at its first event from this time on. */
@@ -34,11 +34,11 @@ const unused = () => ({
 });
 
 /** The plan of an account, and what it has used. */
-class Account {
+class SimulatedAccount {
   conditions: Conditions = {};
   used = unused();
   /** By the ids of the objects. */
-  readonly placements = new Map<string, Placement>();
+  readonly placements = new Map<string, ObjectPlacement>();
   #bytes = 0;
   #activeObjects = 0;
   #billedAt = 0;
@@ -47,7 +47,7 @@ class Account {
     return plans[this.conditions.plan ?? "paid"];
   }
 
-  usage(): Usage {
+  usage(): BilledUsage {
     this.billTime();
     return this.used;
   }
@@ -79,11 +79,11 @@ class Account {
   refuse(rule: Rule): Error {
     const before = this.used.refused[rule] ?? 0;
     this.used.refused[rule] = before + 1;
-    if (before === 0) console.error(refusalNotice, refusals[rule]);
+    if (before === 0) console.error(REFUSAL_NOTICE, refusals[rule]);
     return new Error(refusals[rule]);
   }
 
-  placementOf(id: DurableObjectId): Placement {
+  placementOf(id: DurableObjectId): ObjectPlacement {
     const known = this.placements.get(id.toString());
     const placement = known ?? { name: id.name, bytes: 0, updateAt: null, isMoved: false, activity: null };
     placement.name ??= id.name;
@@ -91,19 +91,19 @@ class Account {
     return placement;
   }
 
-  resize(placement: Placement, bytes: number): void {
+  resize(placement: ObjectPlacement, bytes: number): void {
     this.#bytes += bytes - placement.bytes;
     placement.bytes = bytes;
   }
 
-  isFull({ bytes }: Placement): boolean {
+  isFull({ bytes }: ObjectPlacement): boolean {
     const { objectBytes = limits.objectBytes, accountBytes = this.plan.accountBytes } = this.conditions;
     return bytes >= objectBytes || this.#bytes >= accountBytes;
   }
 }
 
 /** The Worker and all objects of a local process share this module. */
-export const account = new Account();
+export const account = new SimulatedAccount();
 
 /** The work of an object that is in progress. The object is billed as long as it has any work. */
 export class Activity {

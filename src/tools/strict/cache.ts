@@ -23,7 +23,7 @@ const defaultAgesS: Readonly<Record<number, number>> = {
 };
 
 /** The most bytes of all bodies. Beyond that, the oldest answers go. */
-const bytesMax = 33_554_432;
+const BYTES_MAX = 33_554_432;
 
 /** Stands in for Cloudflare's cache in front of one entrypoint, which workerd does not have. */
 export class SimulatedCache {
@@ -70,7 +70,7 @@ export class SimulatedCache {
     this.#stored.set(key, stored);
     this.#bytes += stored.body.length;
     for (const oldest of this.#stored.keys()) {
-      if (this.#bytes <= bytesMax) break;
+      if (this.#bytes <= BYTES_MAX) break;
       this.#drop(oldest);
     }
     return stored;

@@ -3,12 +3,12 @@ import { type Activity, account, overlay } from "./account.ts";
 import { failures, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */
-export const depthHeader = "Strict-Depth";
+export const DEPTH_HEADER = "Strict-Depth";
 
 const IO_CONTEXT = Symbol("io");
 
 /** The longest pause before the first retry. It doubles with each further one. */
-const backoffMs = 500;
+const BACKOFF_MS = 500;
 
 type StubOptions = DurableObjectNamespaceGetDurableObjectOptions;
 
@@ -126,7 +126,7 @@ export class IoContext<E extends object = object> {
         account.used.depth = Math.max(account.used.depth, depth);
         account.assertBudget("requests", "activeS");
         const request = new Request(input, init);
-        request.headers.set(depthHeader, String(depth));
+        request.headers.set(DEPTH_HEADER, String(depth));
         return travel(stub, request, options);
       });
     return overlay(stub, { fetch });
@@ -145,7 +145,7 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
   const { maxRetries = 4, timeoutMs = 10_000 } = options?.retry ?? {};
   const wait = (ms: number) => scheduler.wait(ms, { signal: request.signal });
   for (let retries = 0, waitedMs = 0; Math.random() < (account.conditions.dropShare ?? 0); retries += 1) {
-    const pauseMs = Math.random() * backoffMs * 2 ** retries;
+    const pauseMs = Math.random() * BACKOFF_MS * 2 ** retries;
     waitedMs += pauseMs;
     if (retries === maxRetries || waitedMs > timeoutMs)
       throw Object.assign(new Error(failures.dropped), { retryable: true });

@@ -1,15 +1,15 @@
 import { DurableObject } from "cloudflare:workers";
-import { Activity, account, overlay, type Placement } from "./account.ts";
-import { depthHeader, IoContext, placed } from "./io-context.ts";
+import { Activity, account, type ObjectPlacement, overlay } from "./account.ts";
+import { DEPTH_HEADER, IoContext, placed } from "./io-context.ts";
 import { failures } from "./rules.ts";
-import { type Access, strictStorage } from "./storage.ts";
+import { type StorageAccess, strictStorage } from "./storage.ts";
 
 type ObjectClass<E> = new (ctx: DurableObjectState, env: E) => DurableObject<unknown>;
 
 /** The same class of objects under the platform's rules. It passes on events, and has no methods for RPC. */
 export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectClass<E> {
   return class extends DurableObject<E> {
-    readonly #placement: Placement;
+    readonly #placement: ObjectPlacement;
     #instance: Instance<E>;
 
     constructor(ctx: DurableObjectState, env: E) {
@@ -79,7 +79,7 @@ class Instance<E extends object> {
   #successor: Instance<E> | null = null;
   #hasWritten = false;
 
-  constructor(Program: ObjectClass<E>, real: DurableObjectState, env: E, placement: Placement) {
+  constructor(Program: ObjectClass<E>, real: DurableObjectState, env: E, placement: ObjectPlacement) {
     placement.activity?.abandon();
     Object.assign(placement, { activity: this.#activity, updateAt: null, isMoved: false });
     this.#real = real;
@@ -93,7 +93,7 @@ class Instance<E extends object> {
     if (request !== null) this.#io.adopt(request.signal);
     this.#events.add(reject);
     const served = this.#activity.until(promise).finally(() => this.#events.delete(reject));
-    const depth = Number(request?.headers.get(depthHeader) ?? 0);
+    const depth = Number(request?.headers.get(DEPTH_HEADER) ?? 0);
     this.#io.enter(depth, () => handle(this.#object)).then(resolve, reject);
     return served;
   }
@@ -121,7 +121,7 @@ class Instance<E extends object> {
    * On Cloudflare an old instance reads its own copy of the rows. Here the instances share one copy, so the old instance can read
    * only until its successor writes.
    */
-  #touch(access: Access): void {
+  #touch(access: StorageAccess): void {
     const next = this.#successor;
     if (next === null) this.#hasWritten ||= access === "write";
     else if (access !== "select" || next.#hasWritten || next.#successor !== null) {
@@ -130,7 +130,7 @@ class Instance<E extends object> {
     }
   }
 
-  #state(placement: Placement): DurableObjectState {
+  #state(placement: ObjectPlacement): DurableObjectState {
     const real = this.#real;
     return overlay(real, {
       id: placed(real.id),

@@ -13,7 +13,7 @@ export interface Billed {
 }
 
 /** What has happened since the runtime started, or since its day began. */
-export interface Usage extends Billed {
+export interface BilledUsage extends Billed {
   /** The longest chain of calls. The Worker's call to an object has depth 1. */
   readonly depth: number;
   /** The most subrequests of one invocation. */
@@ -44,17 +44,17 @@ export interface Conditions {
 }
 
 /** The memory that is billed for an object. */
-export const objectGb = 0.128;
+export const OBJECT_GB = 0.128;
 
 export const freeDay: Billed = {
   workerRequests: 100_000,
   requests: 100_000,
   rowsRead: 5_000_000,
   rowsWritten: 100_000,
-  activeS: 13_000 / objectGb,
+  activeS: 13_000 / OBJECT_GB,
 };
 
-export interface Plan {
+export interface CloudflarePlan {
   readonly budget: Partial<Billed>;
   /** Subrequests of one invocation to the internet. */
   readonly fetches: number;
@@ -63,7 +63,7 @@ export interface Plan {
   readonly accountBytes: number;
 }
 
-export const plans: Readonly<Record<"free" | "paid", Plan>> = {
+export const plans: Readonly<Record<"free" | "paid", CloudflarePlan>> = {
   free: { budget: freeDay, fetches: 50, calls: 1_000, accountBytes: 5e9 },
   paid: { budget: {}, fetches: 10_000, calls: 10_000, accountBytes: Number.POSITIVE_INFINITY },
 };
@@ -114,10 +114,10 @@ export const failures = {
 } as const;
 
 /** A line of the log begins with this when a rule refuses something for the first time. */
-export const refusalNotice = "Cloudflare would refuse this:";
+export const REFUSAL_NOTICE = "Cloudflare would refuse this:";
 
 /** The routes that control the runtime are below this path. */
-export const controlPath = "/__strict/";
+export const CONTROL_PATH = "/__strict/";
 
 /** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
 export function mayControl(

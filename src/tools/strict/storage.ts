@@ -1,11 +1,11 @@
-import { account, overlay, type Placement } from "./account.ts";
+import { account, type ObjectPlacement, overlay } from "./account.ts";
 import { limits } from "./rules.ts";
 
 /** `select` is a statement that only reads, and `write` changes rows. `other` is any other use of the storage. */
-export type Access = "select" | "write" | "other";
+export type StorageAccess = "select" | "write" | "other";
 
 /** Throws if this instance of the object may not use the storage any more. */
-type Touch = (access: Access) => void;
+type Touch = (access: StorageAccess) => void;
 
 const growing = /^\s*(INSERT|REPLACE|UPDATE)\b|\)\s*(INSERT|UPDATE)\s/i;
 const reading = /^\s*(SELECT|WITH|PRAGMA|EXPLAIN)\b(?!.*\b(INSERT|UPDATE|DELETE)\s)/is;
@@ -15,7 +15,7 @@ const ensuring = /^\s*CREATE\b[^(]*\bIF NOT EXISTS\b/i;
 /** The storage of an object, with the platform's limits and its bill. */
 export function strictStorage(
   real: DurableObjectStorage,
-  placement: Placement,
+  placement: ObjectPlacement,
   touch: Touch,
 ): DurableObjectStorage {
   const meter = new Meter(real.sql, placement, touch);
@@ -48,12 +48,12 @@ export function strictStorage(
 
 class Meter {
   readonly #sql: SqlStorage;
-  readonly #placement: Placement;
+  readonly #placement: ObjectPlacement;
   readonly #touch: Touch;
   /** A cursor reads its rows only when it is asked for them. So the cursors are billed at the end of the turn. */
   readonly #cursors: { readonly rowsRead: number; readonly rowsWritten: number }[] = [];
 
-  constructor(sql: SqlStorage, placement: Placement, touch: Touch) {
+  constructor(sql: SqlStorage, placement: ObjectPlacement, touch: Touch) {
     this.#sql = sql;
     this.#placement = placement;
     this.#touch = touch;

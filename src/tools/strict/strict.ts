@@ -6,7 +6,7 @@ import { WorkerEntrypoint } from "cloudflare:workers";
 import { account, overlay } from "./account.ts";
 import { SimulatedCache } from "./cache.ts";
 import { IoContext, watchGlobals } from "./io-context.ts";
-import { type Conditions, controlPath, limits, mayControl, type Rule } from "./rules.ts";
+import { CONTROL_PATH, type Conditions, limits, mayControl, type Rule } from "./rules.ts";
 
 export { strictObject } from "./object.ts";
 
@@ -34,7 +34,7 @@ export function strictWorker<E extends object>(
   return {
     ...program,
     fetch(request, env, ctx) {
-      if (new URL(request.url).pathname.startsWith(controlPath)) return control(request, env);
+      if (new URL(request.url).pathname.startsWith(CONTROL_PATH)) return control(request, env);
       return refusalOf(request) ?? invoke(env, (strict) => program.fetch(request, strict, ctx));
     },
     scheduled: async (controller, env, ctx) =>
@@ -99,7 +99,7 @@ async function control(request: Request, env: object): Promise<Response> {
   const body = await request.text();
   if (!mayControl(request, env)) return new Response(null, { status: 403 });
   const objects = [...account.placements.values()];
-  switch (`${request.method} ${new URL(request.url).pathname.slice(controlPath.length)}`) {
+  switch (`${request.method} ${new URL(request.url).pathname.slice(CONTROL_PATH.length)}`) {
     case "GET usage":
       break;
     case "DELETE usage":

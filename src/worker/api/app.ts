@@ -1,6 +1,6 @@
 import type { Context, Hono } from "hono";
 import { getPath } from "hono/utils/url";
-import { Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { ProblemError, problemResponse } from "../../protocol/http/problem.ts";
 import { type Env, prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
 import { methodsAt } from "../http/cross-origin.ts";
@@ -8,74 +8,74 @@ import { ApiRouter, LazyApp, routesIn } from "../http/lazy-app.ts";
 import { aroundRoutes, onError } from "../http/middleware.ts";
 import type { AppEnv } from "../http/request-context.ts";
 
-const log = "/v1/logs/{log}";
-const handler = "/v1/handlers/{handler}";
-const cluster = "/v1/cluster";
+const LOG = "/v1/logs/{log}";
+const HANDLER = "/v1/handlers/{handler}";
+const CLUSTER = "/v1/cluster";
 
 /** The routes, in the order of the document. */
 const modules = [
   routesIn(() => import("./logs/logs.ts"), "logs", {
-    createLog: `put ${log}`,
-    headLog: `head ${log}`,
-    describeLog: `get ${log}`,
+    createLog: `put ${LOG}`,
+    headLog: `head ${LOG}`,
+    describeLog: `get ${LOG}`,
     listLogs: "get /v1/logs",
-    fenceLog: `post ${log}/fence`,
-    trimLog: `post ${log}/trim`,
-    closeLog: `post ${log}/close`,
-    deleteLog: `delete ${log}`,
+    fenceLog: `post ${LOG}/fence`,
+    trimLog: `post ${LOG}/trim`,
+    closeLog: `post ${LOG}/close`,
+    deleteLog: `delete ${LOG}`,
   }),
   routesIn(() => import("./logs/app-snapshot.ts"), "logs", {
-    putSnapshot: `put ${log}/snapshot`,
-    getSnapshot: `get ${log}/snapshot`,
-    deleteSnapshot: `delete ${log}/snapshot`,
+    putSnapshot: `put ${LOG}/snapshot`,
+    getSnapshot: `get ${LOG}/snapshot`,
+    deleteSnapshot: `delete ${LOG}/snapshot`,
   }),
-  routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${log}/records` }),
-  routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${log}/records` }),
-  routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${log}/export` }),
+  routesIn(() => import("./logs/append.ts"), "records", { appendRecords: `post ${LOG}/records` }),
+  routesIn(() => import("./logs/read.ts"), "records", { readRecords: `get ${LOG}/records` }),
+  routesIn(() => import("./logs/export.ts"), "records", { exportRecords: `get ${LOG}/export` }),
   routesIn(() => import("./logs/open-session.ts"), "records", { openSession: "get /v1/sessions" }),
   routesIn(() => import("./consumers.ts"), "consumers", {
-    putConsumer: `put ${log}/consumers/{consumer}`,
-    getConsumer: `get ${log}/consumers/{consumer}`,
-    listConsumers: `get ${log}/consumers`,
-    deleteConsumer: `delete ${log}/consumers/{consumer}`,
+    putConsumer: `put ${LOG}/consumers/{consumer}`,
+    getConsumer: `get ${LOG}/consumers/{consumer}`,
+    listConsumers: `get ${LOG}/consumers`,
+    deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
   routesIn(() => import("./handlers/state.ts"), "handlers", {
     listHandlers: "get /v1/handlers",
-    getHandler: `get ${handler}`,
+    getHandler: `get ${HANDLER}`,
   }),
   routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
   routesIn(() => import("./handlers/control.ts"), "handlers", {
-    pauseHandler: `post ${handler}/pause`,
-    resumeHandler: `post ${handler}/resume`,
-    countReplay: `get ${handler}/replay`,
-    replayHandler: `post ${handler}/replay`,
-    deleteHandler: `delete ${handler}`,
+    pauseHandler: `post ${HANDLER}/pause`,
+    resumeHandler: `post ${HANDLER}/resume`,
+    countReplay: `get ${HANDLER}/replay`,
+    replayHandler: `post ${HANDLER}/replay`,
+    deleteHandler: `delete ${HANDLER}`,
   }),
   routesIn(() => import("./handlers/dead-letters.ts"), "handlers", {
-    listDeadLetters: `get ${handler}/dead-letters`,
-    retryDeadLetters: `post ${handler}/dead-letters/retry`,
-    dismissDeadLetters: `post ${handler}/dead-letters/dismiss`,
+    listDeadLetters: `get ${HANDLER}/dead-letters`,
+    retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
+    dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
   }),
-  routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${cluster}` }),
+  routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${CLUSTER}` }),
   routesIn(() => import("./cluster/leadership.ts"), "cluster", {
-    transferLeadership: `post ${cluster}/leader`,
+    transferLeadership: `post ${CLUSTER}/leader`,
     abortNode: "post /v1/local/nodes/{id}/abort",
   }),
   routesIn(() => import("./cluster/members.ts"), "cluster", {
-    changeMembers: `post ${cluster}/members`,
+    changeMembers: `post ${CLUSTER}/members`,
   }),
   routesIn(() => import("./cluster/splits.ts"), "cluster", {
-    splitShard: `post ${cluster}/shards/{shard}/splits`,
-    cancelSplit: `delete ${cluster}/shards/{shard}/splits/{into}`,
+    splitShard: `post ${CLUSTER}/shards/{shard}/splits`,
+    cancelSplit: `delete ${CLUSTER}/shards/{shard}/splits/{into}`,
   }),
   routesIn(() => import("./cluster/tenants.ts"), "cluster", {
-    listTenants: `get ${cluster}/tenants`,
-    getTenant: `get ${cluster}/tenants/{prefix}`,
-    limitTenant: `put ${cluster}/tenants/{prefix}/limits`,
+    listTenants: `get ${CLUSTER}/tenants`,
+    getTenant: `get ${CLUSTER}/tenants/{prefix}`,
+    limitTenant: `put ${CLUSTER}/tenants/{prefix}/limits`,
   }),
-  routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${cluster}/backup` }),
-  routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${cluster}/restore` }),
-  routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${cluster}/purge` }),
+  routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
+  routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${CLUSTER}/restore` }),
+  routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
   routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),
 ];
 
@@ -95,28 +95,28 @@ function pathBelowMount(request: Request, options?: { readonly env?: object }): 
 }
 
 /** The longest path that gets a hint, characters. No route has a longer path. */
-const pathLengthMax = 2_000;
+const PATH_LENGTH_MAX = 2_000;
 
 /** The problem for an unknown path, with a similar path as a hint, or for a method that the path does not accept. */
-function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): Problem {
+function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): ProblemError {
   const { path, method } = c.req;
   const prefix = prefixOf(c.env);
   const takes = methodsAt(app, path);
   if (takes.length > 0 && !takes.includes(method)) {
     const allow = takes.join(", ");
-    return new Problem("method-not-allowed", `${prefix}${path} takes ${allow}.`, {
+    return new ProblemError("method-not-allowed", `${prefix}${path} takes ${allow}.`, {
       headers: { Allow: allow },
     });
   }
   const nearby = candidates(path).find((other) => other !== path && methodsAt(app, other).length > 0);
   const hint =
     nearby === undefined ? `GET ${prefix}/openapi.json lists all routes.` : `Do you mean ${prefix}${nearby}?`;
-  return new Problem("route-not-found", `There is no ${prefix}${path}. ${hint}`);
+  return new ProblemError("route-not-found", `There is no ${prefix}${path}. ${hint}`);
 }
 
 /** Paths that the client may have meant, the most likely first. */
 function candidates(path: string): readonly string[] {
-  if (path.length > pathLengthMax) return [];
+  if (path.length > PATH_LENGTH_MAX) return [];
   const bare = path.replace(/\/{2,}/g, "/").replace(/(.)\/$/, "$1");
   const versioned = bare.replace(/^(\/v1)?(?=\/)/i, "/v1");
   return [bare, bare.toLowerCase(), versioned, escaped(bare), escaped(versioned)];

@@ -1,6 +1,6 @@
 import { LEASE_MS_MAX } from "../../core/log/limits.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/metadata.ts";
-import type { Consumer } from "../../core/log/outcome.ts";
+import type { ConsumerOffset } from "../../core/log/outcome.ts";
 import type { MetadataEntry } from "../../core/log/view.ts";
 import {
   consistencyQuery,
@@ -9,15 +9,15 @@ import {
   leaseHolder,
   logParams,
 } from "../../protocol/http/parameters.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import type { MetadataQuery } from "../../protocol/transport/requests.ts";
 import {
   ask,
-  describeLog,
   execute,
   type Freshness,
+  fetchDescription,
   found,
   newest,
   notOlderThan,
@@ -112,9 +112,9 @@ export const consumerOutput = z
 type ConsumerOutput = z.infer<typeof consumerOutput>;
 
 /** A consumer's version, for `If-Match` (RFC 9110 §8.8.3). */
-const versionTag = ({ version }: Pick<Consumer, "version">): string => `"${version}"`;
+const versionTag = ({ version }: Pick<ConsumerOffset, "version">): string => `"${version}"`;
 
-function consumerOf(name: string, { position, version, lease }: Consumer): ConsumerOutput {
+function consumerOf(name: string, { position, version, lease }: ConsumerOffset): ConsumerOutput {
   return { name, position, version, lease: lease && { holder: lease.holder, until: lease.until } };
 }
 
@@ -243,20 +243,20 @@ async function released(
   return outcome.consumer.version;
 }
 
-/** Some of a log's consumers, in the order of their names. Throws the problems of `describeLog`. */
+/** Some of a log's consumers, in the order of their names. Throws the problems of `fetchDescription`. */
 async function consumerEntries(
   ctx: RequestContext,
   name: string,
   asked: Pick<MetadataQuery, "prefix" | "after" | "limit">,
   options: Freshness,
 ): Promise<readonly MetadataEntry[]> {
-  const { index } = await describeLog(ctx, name, options, false);
+  const { index } = await fetchDescription(ctx, name, options, false);
   // The first answer had the requested consistency, and the second one is not older.
   const answer = await ask(ctx, { kind: "metadata-list", name, ...asked }, notOlderThan(index));
   return found(answer, name).entries;
 }
 
-/** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `describeLog`. */
+/** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `fetchDescription`. */
 async function consumerEntry(
   ctx: RequestContext,
   name: string,
@@ -270,6 +270,6 @@ async function consumerEntry(
   throw consumerNotFound(name, consumer);
 }
 
-function consumerNotFound(name: string, consumer: string): Problem {
-  return new Problem("consumer-not-found", `The log ${name} has no consumer ${consumer}.`);
+function consumerNotFound(name: string, consumer: string): ProblemError {
+  return new ProblemError("consumer-not-found", `The log ${name} has no consumer ${consumer}.`);
 }

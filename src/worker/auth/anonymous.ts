@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import type { Grant } from "../../protocol/auth/grant.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { authorize } from "./auth.ts";
@@ -26,7 +26,7 @@ export async function authorizeReader(
   try {
     return await authorize(c, "read", log, credential);
   } catch (error) {
-    if (!(error instanceof Problem) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
+    if (!(error instanceof ProblemError) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
     const isUnknown = error.kind === "unauthorized" && credential === null;
     if (!isUnknown && error.kind !== "forbidden") throw error;
     if (c.get("tenant") === undefined) await c.get("admit")?.(c, ANONYMOUS);

@@ -8,7 +8,7 @@ import {
   type Grant,
   type Permissions,
 } from "../../protocol/auth/grant.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { type Env, isOpen } from "../../protocol/platform/env.ts";
 import { keysUrlOf } from "../../protocol/platform/variables.ts";
 import { isLocal } from "../../protocol/platform/vars.ts";
@@ -78,7 +78,7 @@ function assertConfigured(env: Env): void {
     "On your own machine, put the line TIMBERLINE_ADMIN_TOKEN=<a secret> into .dev.vars. " +
     "For a deployment, run `wrangler secret put TIMBERLINE_ADMIN_TOKEN`. " +
     "TIMBERLINE_JWT_SECRET or TIMBERLINE_JWKS_URL works too.";
-  throw new Problem("misconfigured", `No secret is configured, so every request is refused. ${how}`);
+  throw new ProblemError("misconfigured", `No secret is configured, so every request is refused. ${how}`);
 }
 
 async function isAdminToken(token: string, env: Env): Promise<boolean> {
@@ -109,5 +109,5 @@ function assertShortLived({ expiresAt }: Grant): void {
   const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
   if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
   const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;
-  throw new Problem("forbidden", detail);
+  throw new ProblemError("forbidden", detail);
 }

@@ -16,7 +16,7 @@ export const ACCESS_TOKEN = "access_token";
 export const QUERY_TOKEN_S = 3_600;
 
 /** The start of a sub-protocol that carries a token. The token follows in base64url (RFC 4648 §5) without padding. */
-const tokenProtocol = "timberline.bearer.";
+const TOKEN_PROTOCOL = "timberline.bearer.";
 
 /** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a token. */
 export function credentialInHeader(c: Context<AppEnv>): Credential | null {
@@ -55,8 +55,8 @@ function headerTokens(c: Context): readonly string[] {
 }
 
 function protocolTokens(c: Context): readonly string[] {
-  const carriers = (offeredProtocols(c) ?? []).filter((name) => name.startsWith(tokenProtocol));
-  return carriers.map((name) => decoded(name.slice(tokenProtocol.length)));
+  const carriers = (offeredProtocols(c) ?? []).filter((name) => name.startsWith(TOKEN_PROTOCOL));
+  return carriers.map((name) => decoded(name.slice(TOKEN_PROTOCOL.length)));
 }
 
 function decoded(text: string): string {
@@ -66,7 +66,7 @@ function decoded(text: string): string {
   } catch {
     // Reported below: it is not UTF-8, or not base64url.
   }
-  const message = `${tokenProtocol} must be followed by a token in base64url without padding`;
+  const message = `${TOKEN_PROTOCOL} must be followed by a token in base64url without padding`;
   throw invalidParameter("header", "Sec-WebSocket-Protocol", message);
 }
 

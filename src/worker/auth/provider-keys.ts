@@ -1,5 +1,5 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { boundedText } from "../../protocol/http/response-text.ts";
 import { inTime } from "../../protocol/transport/time.ts";
 
@@ -18,7 +18,7 @@ export const keyTimes = {
 } as const;
 
 /** The largest answer that is read, bytes. */
-const answerBytesMax = 262_144;
+const ANSWER_BYTES_MAX = 262_144;
 
 /** Types of keys (`kty`, RFC 7518 §6.1, RFC 8037 §2) that can verify a token. */
 const publicTypes: readonly string[] = ["RSA", "EC", "OKP"];
@@ -72,7 +72,7 @@ export class ProviderKeys {
 
   #known(): ReturnType<typeof createLocalJWKSet> {
     if (this.#keys !== null) return this.#keys;
-    throw new Problem(
+    throw new ProblemError(
       "unavailable",
       "The keys of the identity provider (TIMBERLINE_JWKS_URL) could not be fetched.",
     );
@@ -123,8 +123,8 @@ export class ProviderKeys {
         await response.body?.cancel();
         throw new Error(`the answer has the status ${response.status}`);
       }
-      const text = await boundedText(response, answerBytesMax);
-      if (text === null) throw new Error(`the answer has more than ${answerBytesMax} bytes`);
+      const text = await boundedText(response, ANSWER_BYTES_MAX);
+      if (text === null) throw new Error(`the answer has more than ${ANSWER_BYTES_MAX} bytes`);
       const set: JSONWebKeySet = JSON.parse(text);
       if (!set.keys.some(({ kty = "" }) => publicTypes.includes(kty)))
         throw new Error("the answer has no public key");

@@ -1,5 +1,5 @@
 import { decodeProtectedHeader, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from "jose";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { providerKeys } from "./provider-keys.ts";
 
@@ -14,7 +14,7 @@ export async function verified(token: string, env: Env, keysUrl: string | null):
   try {
     return await verify(token, env, keysUrl);
   } catch (error) {
-    if (error instanceof Problem) throw error;
+    if (error instanceof ProblemError) throw error;
     throw unauthorized(reasonOf(error), error);
   }
 }
@@ -73,6 +73,6 @@ function reasonOf(error: unknown): string {
 }
 
 /** The problem for a request without an accepted token (RFC 6750 §3). */
-export function unauthorized(detail: string, cause?: unknown): Problem {
-  return new Problem("unauthorized", detail, { headers: { "WWW-Authenticate": "Bearer" }, cause });
+export function unauthorized(detail: string, cause?: unknown): ProblemError {
+  return new ProblemError("unauthorized", detail, { headers: { "WWW-Authenticate": "Bearer" }, cause });
 }

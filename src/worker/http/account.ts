@@ -3,13 +3,13 @@
  * answer in `UnreadBytes`. `test/accounting` checks that for every route.
  */
 import type { Context } from "hono";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 
 /** A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an answer. */
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
-export interface Account {
+export interface MemoryAccount {
   /** Pays for bytes that have arrived. */
   payForBody(bytes: number): void;
   payForAnswer(bytes: number): void;
@@ -32,7 +32,7 @@ export interface Permit {
 }
 
 /** The account of each request of a tenant. A request with a token for all logs has none. */
-export const accounts = new WeakMap<Request, Account>();
+export const accounts = new WeakMap<Request, MemoryAccount>();
 
 /** What a request holds until it has made its answer, or the next page of it: its body, and the pages that it has read. */
 export class WorkingSet {
@@ -93,9 +93,9 @@ export async function settleAccount(c: Context): Promise<void> {
 }
 
 /** The problem of a tenant that gets no permit. */
-export function overMemoryQuota(): Problem {
+export function overMemoryQuota(): ProblemError {
   const detail = "This tenant has too many bytes in unfinished bodies and unread answers.";
-  return new Problem("too-many-requests", detail);
+  return new ProblemError("too-many-requests", detail);
 }
 
 /**
@@ -110,7 +110,7 @@ export class UnreadBytes {
   #isShared = false;
 
   /** `dropped` is called if the permit expires. It must do no I/O. */
-  constructor(account: Account | undefined, dropped?: () => void) {
+  constructor(account: MemoryAccount | undefined, dropped?: () => void) {
     this.#permit = account?.permit(() => {
       this.#isDropped = true;
       this.#pieces = [];
@@ -215,12 +215,12 @@ interface Pages {
 
 /** An answer for a tenant: one page, and maybe later ones. */
 class PaidAnswer {
-  readonly #account: Account;
+  readonly #account: MemoryAccount;
   readonly #workingSet: WorkingSet | undefined;
   readonly #unread: UnreadBytes;
   #later: Pages | null;
 
-  constructor(request: Request, account: Account, later: Pages | null) {
+  constructor(request: Request, account: MemoryAccount, later: Pages | null) {
     this.#workingSet = workingSets.get(request);
     this.#account = account;
     this.#later = later;

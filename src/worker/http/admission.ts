@@ -1,5 +1,5 @@
 import type { Context } from "hono";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";
 import { costMs, RateLimiter } from "../../protocol/transport/rate-limiter.ts";
@@ -11,13 +11,13 @@ import { heldBytesOf, type Sender } from "./held-bytes.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /** A request that would wait longer than this is refused, ms. */
-const waitMsMax = 5_000;
+const WAIT_MS_MAX = 5_000;
 
 /** How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight loop. */
-const refusalMs = 1_000;
+const REFUSAL_MS = 1_000;
 
 /** The part of the anonymous readers' time that one address gets. */
-const addressShare = 0.25;
+const ADDRESS_SHARE = 0.25;
 
 interface RateLimiters {
   readonly tenants: RateLimiter;
@@ -47,9 +47,9 @@ export class Admission {
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, address);
       // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond
-      // `waitMsMax`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
-      const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * addressShare));
-      if (limiters.addresses.waitMs(address) > waitMsMax + requestMs) await this.#refuse();
+      // `WAIT_MS_MAX`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
+      const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * ADDRESS_SHARE));
+      if (limiters.addresses.waitMs(address) > WAIT_MS_MAX + requestMs) await this.#refuse();
     }
     await this.#enter(c, limiters.tenants, tenant);
     if (tenant === "") return;
@@ -73,7 +73,7 @@ export class Admission {
     return {
       tenants: new RateLimiter({ ...clock, quota, seesAll: () => true }),
       // Even an address that is alone must leave time for the next one.
-      addresses: new RateLimiter({ ...clock, quota: quota * addressShare, seesAll: () => false }),
+      addresses: new RateLimiter({ ...clock, quota: quota * ADDRESS_SHARE, seesAll: () => false }),
     };
   }
 
@@ -81,7 +81,7 @@ export class Admission {
   async #enter(c: Context<AppEnv>, limiter: RateLimiter, account: string): Promise<void> {
     const { world } = this.#api;
     const waitMs = limiter.waitMs(account);
-    if (waitMs > waitMsMax) await this.#refuse();
+    if (waitMs > WAIT_MS_MAX) await this.#refuse();
     limiter.charge(account, costMs.request);
     if (waitMs === 0) return;
     c.set("heldSince", world.now());
@@ -89,13 +89,13 @@ export class Admission {
   }
 
   async #refuse(): Promise<never> {
-    await this.#api.world.sleep(refusalMs);
-    throw new Problem("too-many-requests", "This tenant sends more than its quota allows.");
+    await this.#api.world.sleep(REFUSAL_MS);
+    throw new ProblemError("too-many-requests", "This tenant sends more than its quota allows.");
   }
 }
 
 /** An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out all the others. */
 function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
-  if (address === undefined || addresses.waitMs(address) <= waitMsMax) tenants.charge(tenant, ms);
+  if (address === undefined || addresses.waitMs(address) <= WAIT_MS_MAX) tenants.charge(tenant, ms);
   if (address !== undefined) addresses.charge(address, ms);
 }

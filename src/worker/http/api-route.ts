@@ -5,7 +5,7 @@ import { parseMediaType } from "../../protocol/http/media-type.ts";
 import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
 import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { invalidBody, validated } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -82,7 +82,13 @@ export function route<
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
   return (routes, api, endpoint) => {
-    describe(routes, { ...endpoint, ...(!allows && { security: [] }), ...definition, query, responses });
+    documentOperation(routes, {
+      ...endpoint,
+      ...(!allows && { security: [] }),
+      ...definition,
+      query,
+      responses,
+    });
     for (const [name, schema] of Object.entries(schemas))
       routes.descriptions.push(() => ({ type: "schema", schema: schema.meta(z.named(name)) }));
     routes.on(endpoint.method, endpoint.path, async (c) => {
@@ -108,18 +114,18 @@ function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promi
   return authorize(c, allows, c.req.param("log") ?? c.req.param("path") ?? "");
 }
 
-const bodyBytesMax = 4_096;
+const BODY_BYTES_MAX = 4_096;
 
 /** The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and `unsupported-media-type`. */
 async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
-  const bytes = await readBody(request, bodyBytesMax);
+  const bytes = await readBody(request, BODY_BYTES_MAX);
   if (bytes.length === 0) {
     if (schema instanceof z.ZodOptional) return undefined;
-    throw new Problem("invalid-body", "The body is empty.");
+    throw new ProblemError("invalid-body", "The body is empty.");
   }
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
   if (essence !== "application/json")
-    throw new Problem("unsupported-media-type", "The body must be application/json.");
+    throw new ProblemError("unsupported-media-type", "The body must be application/json.");
   const parsed = schema.safeParse(parseJson(decodeText(bytes)));
   if (parsed.success) return parsed.data;
   throw invalidBody(parsed.error.issues);
@@ -140,7 +146,7 @@ export const noLog = ["log-not-found", "log-gone"] as const;
 export const noWrite = [...noLog, "log-incomplete"] as const;
 
 /** Adds an operation to the document. */
-export function describe(routes: Routes, operation: Operation): void {
+export function documentOperation(routes: Routes, operation: Operation): void {
   routes.descriptions.push(() => ({ type: "route", route: described(operation) }));
 }
 

@@ -1,7 +1,7 @@
 import { concat } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
-import { Problem } from "../../protocol/http/problem.ts";
-import { chunkBytesMin } from "../../protocol/http/response-text.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
+import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
 import { within } from "../../protocol/transport/time.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 
@@ -9,7 +9,7 @@ import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 export const BODY_TIMEOUT_MS = 30_000;
 
 /** How many small chunks a body may have: enough for a batch that is written line by line. */
-const smallChunksMax = 4_096;
+const SMALL_CHUNKS_MAX = 4_096;
 
 /**
  * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
@@ -19,7 +19,7 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
   const { headers } = request;
   const encoding = headers.get("Content-Encoding");
   if (encoding !== null && encoding.toLowerCase() !== "identity") {
-    throw new Problem("unsupported-media-type", "Compressed bodies are not accepted.");
+    throw new ProblemError("unsupported-media-type", "Compressed bodies are not accepted.");
   }
   const declared = headers.get("Content-Length");
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
@@ -67,11 +67,14 @@ async function readChunks(
     for (let [bytes, chunks] = [0, 1]; ; chunks += 1) {
       const { done, value } = await reader.read();
       if (done) return;
-      accounts.get(request)?.payForBody(Math.max(value.length, chunkBytesMin));
+      accounts.get(request)?.payForBody(Math.max(value.length, CHUNK_BYTES_MIN));
       bytes += value.length;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
-      if (chunks > smallChunksMax + bytes / chunkBytesMin)
-        throw new Problem("invalid-request", "The body comes in too many small chunks. Send larger ones.");
+      if (chunks > SMALL_CHUNKS_MAX + bytes / CHUNK_BYTES_MIN)
+        throw new ProblemError(
+          "invalid-request",
+          "The body comes in too many small chunks. Send larger ones.",
+        );
       take(value);
     }
   } finally {
@@ -80,37 +83,40 @@ async function readChunks(
 }
 
 async function inTime<T>(reading: Promise<T>): Promise<T> {
-  const late = (): Problem => new Problem("body-timeout", "The body did not arrive in time.");
+  const late = (): ProblemError => new ProblemError("body-timeout", "The body did not arrive in time.");
   try {
     return await within(BODY_TIMEOUT_MS, reading, late);
   } catch (cause) {
-    throw cause instanceof Problem ? cause : cutOff(cause);
+    throw cause instanceof ProblemError ? cause : cutOff(cause);
   }
 }
 
-function tooLarge(bytesMax: number): Problem {
+function tooLarge(bytesMax: number): ProblemError {
   const detail = `The body has more than ${bytesMax} bytes.`;
-  return new Problem("too-large", detail, { members: { bytes_max: bytesMax } });
+  return new ProblemError("too-large", detail, { members: { bytes_max: bytesMax } });
 }
 
 /** Not `invalid-body`, which says that no attempt can succeed: an earlier one may have arrived whole. */
-function cutOff(cause?: unknown): Problem {
-  return new Problem("invalid-request", "The body was cut off.", { cause, headers: { "Retry-After": "1" } });
+function cutOff(cause?: unknown): ProblemError {
+  return new ProblemError("invalid-request", "The body was cut off.", {
+    cause,
+    headers: { "Retry-After": "1" },
+  });
 }
 
 /** How much of an unwanted body is read and dropped, bytes. */
-const unwantedBytesMax = 16_777_216;
+const UNWANTED_BYTES_MAX = 16_777_216;
 
 /**
  * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
  * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
  */
 export async function dropRestOf(request: Request): Promise<void> {
-  if (Number(request.headers.get("Content-Length")) > unwantedBytesMax) return;
+  if (Number(request.headers.get("Content-Length")) > UNWANTED_BYTES_MAX) return;
   const { body } = request;
   if (body === null || body.locked) return;
   // A failure means that the client is gone, so the answer does not matter.
-  const dropped = readChunks(request, unwantedBytesMax, () => {}).catch(() => body.cancel());
+  const dropped = readChunks(request, UNWANTED_BYTES_MAX, () => {}).catch(() => body.cancel());
   await inTime(dropped).catch(() => undefined);
 }
 

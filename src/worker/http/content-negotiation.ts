@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { accepts } from "hono/accepts";
 import { mediaTypes, type ReadFormat } from "../../protocol/http/media-type.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 
 /** A media range of `Accept`. */
 interface MediaRange {
@@ -16,7 +16,7 @@ export function negotiate(c: Context): ReadFormat {
   const format = preferred(c);
   if (format !== undefined) return format;
   const available = Object.values(mediaTypes);
-  throw new Problem("not-acceptable", `Records are given as ${available.join(", ")}.`, {
+  throw new ProblemError("not-acceptable", `Records are given as ${available.join(", ")}.`, {
     members: { available },
   });
 }

@@ -10,7 +10,7 @@ import { BODY_TIMEOUT_MS } from "./body.ts";
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
 /** How long a permit may make no progress before it expires, ms. No body takes longer. */
-const stallMsMax = BODY_TIMEOUT_MS;
+const STALL_MS_MAX = BODY_TIMEOUT_MS;
 
 /** Who pays for a request. */
 export interface Sender {
@@ -71,7 +71,7 @@ export class HeldBytes {
 
   #hold(permit: Reservation, bytes: number): boolean {
     if (permit.isClosed) return false;
-    permit.expiresAt = this.#clock.now() + stallMsMax;
+    permit.expiresAt = this.#clock.now() + STALL_MS_MAX;
     if (permit.shared !== null && bytes > 0) return true;
     // A larger answer counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);

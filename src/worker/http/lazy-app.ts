@@ -7,11 +7,11 @@ import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /** Makes a route or a schema for the document of the API. */
-export type Description = () => OpenAPIRegistry["definitions"][number];
+export type OpenApiPart = () => OpenAPIRegistry["definitions"][number];
 
 /** What a module adds to the app: handlers, and their descriptions for the document. */
 export class Routes {
-  readonly descriptions: Description[] = [];
+  readonly descriptions: OpenApiPart[] = [];
   readonly #handlers = new Map<string, Handler<AppEnv>>();
 
   /** `path` is written as in the document: `/v1/logs/{log}`. */
@@ -61,7 +61,7 @@ export class LazyApp extends Hono<AppEnv> {
   }
 
   /** The descriptions of all routes for the document, in the order of the routes. */
-  async descriptions(): Promise<readonly Description[]> {
+  async descriptions(): Promise<readonly OpenApiPart[]> {
     const all = await Promise.all(this.#modules.map((routes) => routes()));
     return all.flatMap(({ descriptions }) => descriptions);
   }

@@ -1,5 +1,5 @@
 import type { Context, Hono, MiddlewareHandler, Next } from "hono";
-import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { internalProblem, ProblemError, problemResponse } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import type { Api } from "../../routing/context.ts";
 import { hideQueryToken } from "../auth/credential.ts";
@@ -52,7 +52,7 @@ async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
 }
 
 export function onError(error: unknown, c: Context<AppEnv>): Response {
-  return problemResponse(error instanceof Problem ? error : internalProblem(error), prefixOf(c.env));
+  return problemResponse(error instanceof ProblemError ? error : internalProblem(error), prefixOf(c.env));
 }
 
 /** Does what Hono does when a route throws. */

@@ -1,6 +1,6 @@
 import type { Context } from "hono";
 import { includesOrigin, isLoopback, isOrigin, originsOf } from "../../protocol/http/origins.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { isOpen } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "./request-context.ts";
 
@@ -29,8 +29,8 @@ export function refuseForeignPages(c: Context<AppEnv>): void {
   }
 }
 
-function refused(what: string): Problem {
-  return new Problem(
+function refused(what: string): ProblemError {
+  return new ProblemError(
     "origin-refused",
     `This cluster needs no token, so it ${what} set TIMBERLINE_ADMIN_TOKEN.`,
   );
@@ -60,7 +60,7 @@ export function guardSiteLogin(c: Context<AppEnv>): void {
   const origin = c.req.header("Origin") ?? own;
   if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
     const detail = `The page is of ${origin}, which is neither this site nor one of its TIMBERLINE_CORS_ORIGINS.`;
-    throw new Problem("origin-refused", detail);
+    throw new ProblemError("origin-refused", detail);
   }
 }
 

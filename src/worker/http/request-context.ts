@@ -1,6 +1,6 @@
 import type { Context } from "hono";
-import type { Limits } from "../../core/log/metadata.ts";
-import type { Problem } from "../../protocol/http/problem.ts";
+import type { TenantLimits } from "../../core/log/metadata.ts";
+import type { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { GeoLocation } from "../../protocol/platform/regions.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
@@ -16,9 +16,9 @@ export interface AppEnv {
     /** The prefix of the caller's token, once the token is checked. */
     tenant?: string;
     /** The limits in that token. */
-    limits?: Limits | undefined;
+    limits?: TenantLimits | undefined;
     /** Only for an anonymous reader: the answer, unless the log is public. See `authorizeReader`. */
-    refusal?: Problem;
+    refusal?: ProblemError;
     /** Holds the request until its tenant's quota allows it. */
     admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;
     /** When `admit` began to hold the request, ms since the epoch. */

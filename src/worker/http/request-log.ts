@@ -1,5 +1,5 @@
 import type { Context, MiddlewareHandler, Next } from "hono";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { loggedShare } from "../../protocol/platform/variables.ts";
 import type { AppEnv } from "./request-context.ts";
 
@@ -21,7 +21,7 @@ async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Prom
   await next();
   const { method, path } = c.req;
   const ids = { trace_id: trace.traceId, request_id: trace.requestId, ray: c.req.header("cf-ray") };
-  const outcome = c.error instanceof Problem ? c.error.kind : c.res.status < 400 ? "ok" : "error";
+  const outcome = c.error instanceof ProblemError ? c.error.kind : c.res.status < 400 ? "ok" : "error";
   // Without the query, which can hold a token.
   const what = { method, path, status: c.res.status, outcome, duration_ms: Date.now() - beganAt };
   console.log(JSON.stringify({ kind: "request", ...ids, ...what }));

@@ -1,13 +1,13 @@
 import type { Context } from "hono";
 import { unpack } from "../../core/log/packed.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
-import { Problem, problemIn } from "../../protocol/http/problem.ts";
+import { ProblemError, problemOfResponse } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
-import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import { type FoundPage, isEmptyPage } from "../../protocol/transport/answers.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { within } from "../../protocol/transport/time.ts";
-import { type Api, renewalsMax } from "../../routing/context.ts";
-import { assertWithin } from "../../routing/refusal.ts";
+import { type Api, RENEWALS_MAX } from "../../routing/context.ts";
+import { assertInRange } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { overMemoryQuota, workingSets } from "../http/account.ts";
 import type { AppEnv } from "../http/request-context.ts";
@@ -15,12 +15,12 @@ import { openWatch } from "./open-socket.ts";
 import {
   type CacheKey,
   cacheOf,
+  cacheRequestOf,
   freshS,
   METADATA_HEADER,
   type PageCache,
   type PageMetadata,
   readUncached,
-  requestOf,
 } from "./page-cache.ts";
 import { mayGrow, type Pages } from "./page-reader.ts";
 import { Renewals } from "./renewals.ts";
@@ -30,7 +30,7 @@ type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> 
 };
 
 /** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
-const callsMax = 28;
+const CALLS_MAX = 28;
 
 /** What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at most eight. */
 const anonymous = {
@@ -48,7 +48,7 @@ const anonymous = {
 const [permitPollMs, permitWaitMsMax] = [50, 5_000];
 
 /** The room that arriving pages leave for the answers that are made of them, bytes. */
-const spareBytes = 2 * 1_048_576;
+const SPARE_BYTES = 2 * 1_048_576;
 
 /** An answer of the cache whose body is not read yet. */
 interface UnreadPage extends PageMetadata {
@@ -78,7 +78,7 @@ export class CachedReader implements Pages {
     this.#api = api;
     this.#options = options;
     this.#subject = { cluster: clusterNameFrom(c.env), log, tenant: c.get("tenant") ?? "" };
-    this.#renewals = new Renewals(this.#subject.tenant === ANONYMOUS ? anonymous.renewalsMax : renewalsMax);
+    this.#renewals = new Renewals(this.#subject.tenant === ANONYMOUS ? anonymous.renewalsMax : RENEWALS_MAX);
   }
 
   /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
@@ -104,16 +104,16 @@ export class CachedReader implements Pages {
   }
 
   /** Throws as `page`, and `too-many-requests` once the calls or renewals are used up. A stream then ends. */
-  async follow(seq: number, waitMs: number): Promise<Page> {
+  async follow(seq: number, waitMs: number): Promise<PageResult> {
     const isAnonymous = this.#subject.tenant === ANONYMOUS;
     const isSpent = isAnonymous
       ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
-      : this.#calls >= callsMax;
-    if (isSpent) throw new Problem("too-many-requests", "The request can read no more pages.");
+      : this.#calls >= CALLS_MAX;
+    if (isSpent) throw new ProblemError("too-many-requests", "The request can read no more pages.");
     this.#renewals.assertLeft(this.#api.world.now());
     const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
     // After a renewal, the request can't afford to wake the nodes a second time.
-    if (isEmpty(page)) this.#emptyPolls += page.state.ttlS === null ? 1 : anonymous.emptyPollsMax;
+    if (isEmptyPage(page)) this.#emptyPolls += page.state.ttlS === null ? 1 : anonymous.emptyPollsMax;
     return page;
   }
 
@@ -130,7 +130,7 @@ export class CachedReader implements Pages {
         isRenewedElsewhere: () => key.isRenewed === true,
       });
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof ProblemError)) throw error;
       // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
       if (error.kind === "trimmed") this.#earliest = Number(error.options.members?.earliest);
       throw (absences.includes(error.kind) && this.#c.get("refusal")) || error;
@@ -159,7 +159,7 @@ export class CachedReader implements Pages {
       }
       // A page that was read after the head needs no proof.
       if (kept.incarnation !== head.incarnation || kept.index >= head.index) return await this.#load(kept);
-      assertWithin(key.from, present, key.log);
+      assertInRange(key.from, present, key.log);
       const { from, next, complete, batches } = (await this.#load(kept)).page;
       return { page: { ...present, from, next, complete, batches }, index: head.index };
     } finally {
@@ -170,26 +170,26 @@ export class CachedReader implements Pages {
   async #open(cache: PageCache, key: CacheKey): Promise<UnreadPage> {
     this.#calls += 1;
     const waitMs = Math.max(0, (key.endsAt ?? 0) - this.#api.world.now());
-    const response = await this.#inTime(cache.fetch(requestOf(key)), waitMs);
+    const response = await this.#inTime(cache.fetch(cacheRequestOf(key)), waitMs);
     const metadata = response.headers.get(METADATA_HEADER);
     if (metadata !== null) return { ...(JSON.parse(metadata) as PageMetadata), response };
-    throw await this.#inTime(problemIn(response));
+    throw await this.#inTime(problemOfResponse(response));
   }
 
   /** Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free. */
   async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
     const workingSet = workingSets.get(this.#c.req.raw);
     // The runtime has the chunks of a body until it has joined them.
-    for (let ms = 0; workingSet?.tryAdd(2 * bytes, spareBytes) === false; ms += permitPollMs) {
+    for (let ms = 0; workingSet?.tryAdd(2 * bytes, SPARE_BYTES) === false; ms += permitPollMs) {
       if (ms >= Math.min(permitWaitMsMax, this.#options.timeout_ms)) throw overMemoryQuota();
       await this.#api.world.sleep(permitPollMs);
     }
-    return { page: unpack(await this.#inTime(response.bytes()))[0] as Page, index };
+    return { page: unpack(await this.#inTime(response.bytes()))[0] as PageResult, index };
   }
 
   #inTime<T>(answer: Promise<T>, waitMs = 0): Promise<T> {
     const unavailable = (cause?: unknown) =>
-      new Problem("unavailable", "The cache did not answer.", { cause });
+      new ProblemError("unavailable", "The cache did not answer.", { cause });
     return within(this.#options.timeout_ms + waitMs, answer, unavailable).catch((cause: unknown) => {
       throw unavailable(cause);
     });

@@ -1,8 +1,8 @@
 import type { Context } from "hono";
 import { clusterNameOf } from "../../core/log/slot.ts";
-import { nullIfProblem, Problem } from "../../protocol/http/problem.ts";
+import { nullIfProblem, ProblemError } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
-import { pingText, pongText } from "../../protocol/sessions/messages.ts";
+import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
   encodeOpening,
   positionAt,
@@ -27,16 +27,16 @@ export function protocolOf(c: Context<AppEnv>): string | null {
 }
 
 /** The problem for a request that is not a WebSocket, or names another sub-protocol. */
-export function upgradeRequired(detail: string): Problem {
+export function upgradeRequired(detail: string): ProblemError {
   const headers = { Upgrade: "websocket", Connection: "Upgrade" };
-  return new Problem("upgrade-required", detail, { headers });
+  return new ProblemError("upgrade-required", detail, { headers });
 }
 
 /**
  * A WebSocket to the nearest node of the context's shard that accepts it. Throws the problems `no-leader`, `account-limit` and
  * `too-many-requests`.
  */
-export async function openSocket(
+export async function openNearestSocket(
   { api, call, shard }: RequestContext,
   opening: Omit<SocketOpening, "cluster" | "prefix" | keyof RequestHeader>,
 ): Promise<Response> {
@@ -53,10 +53,10 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
   const grant = { actions: [], prefix: log, expiresAt: null };
   const opening = { kind: "watch", grant, protocol: null, position: positionAt(log, after, 1) } as const;
-  const socket = (await openSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
+  const socket = (await openNearestSocket(ctx, opening).catch(nullIfProblem))?.webSocket ?? null;
   if (socket === null) return null;
   const firing = new AbortController();
-  socket.addEventListener("message", ({ data }) => data === pongText || firing.abort(data));
+  socket.addEventListener("message", ({ data }) => data === PONG_TEXT || firing.abort(data));
   const stop = keepAlive(socket, keepAliveMsOf(ctx.call.env), () => firing.abort("silent"));
   for (const event of ["close", "error"] as const) socket.addEventListener(event, () => firing.abort());
   socket.accept();
@@ -68,7 +68,7 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
 }
 
 /** A node counts as silent when this many pings in a row have no answer. */
-const missedMax = 2;
+const MISSED_MAX = 2;
 
 /**
  * Pings a node on a socket that the Worker holds, once in `everyMs`. A region that hangs closes no socket, so only
@@ -83,7 +83,7 @@ export function keepAlive(
   const stop = (): void => clearInterval(timer);
   const timer = setInterval(() => {
     missed += 1;
-    if (missed <= missedMax) return socket.send(pingText);
+    if (missed <= MISSED_MAX) return socket.send(PING_TEXT);
     stop();
     onSilent();
   }, everyMs);

@@ -6,10 +6,10 @@ import { Context } from "hono";
 import { pack } from "../../core/log/packed.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { TIMEOUT_MS } from "../../protocol/http/parameters.ts";
-import { internalProblem, Problem, problemResponse } from "../../protocol/http/problem.ts";
+import { internalProblem, ProblemError, problemResponse } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { type FoundPage, isEmpty } from "../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import { type FoundPage, isEmptyPage } from "../../protocol/transport/answers.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { type Api, firstShardFor, newest } from "../../routing/context.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
@@ -65,7 +65,7 @@ export interface PageCache {
   purge(tag: string): Promise<void>;
 }
 
-export const requestOf = (key: CacheKey): Request =>
+export const cacheRequestOf = (key: CacheKey): Request =>
   new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`);
 
 /** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
@@ -78,15 +78,16 @@ export function cacheOf(c: Context<AppEnv>): PageCache | null {
  * Asks the cache to drop the pages of a log. Nothing waits for this, because no promise depends on it:
  * Cloudflare allows only a few purges a minute.
  */
-export function purge(c: Context<AppEnv>, log: string): void {
+export function purgeCachedPages(c: Context<AppEnv>, log: string): void {
   const purged = cacheOf(c)?.purge(`${clusterNameFrom(c.env)}/${log}`);
   if (purged !== undefined) c.executionCtx.waitUntil(purged.catch(() => undefined));
 }
 
 /** How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one allows no cache. */
-export const freshS = ({ state }: Page): number => ((state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S);
+export const freshS = ({ state }: PageResult): number =>
+  (state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
 
-/** Answers a request of `requestOf` with a packed `Page`, or with a problem, which no cache keeps. */
+/** Answers a request of `cacheRequestOf` with a packed `PageResult`, or with a problem, which no cache keeps. */
 export async function answerMiss(
   request: Request,
   env: Env,
@@ -99,10 +100,10 @@ export async function answerMiss(
     c.set("tenant", key.tenant);
     if (key.tenant !== "") workingSets.set(request, new WorkingSet(request, heldBytesOf(api).permit(key)));
     // The reader of an immutable page reads the log's head next, and that renews the log.
-    const isRenewedElsewhere = (page: Page) => key.isRenewed ?? isFinal(key.from, page);
+    const isRenewedElsewhere = (page: PageResult) => key.isRenewed ?? isImmutablePage(key.from, page);
     const terms = { timeout_ms: TIMEOUT_MS, isRenewedElsewhere };
     const { page, index, incarnation } = await readUncached(key, c, api, openWatch, terms);
-    const isImmutable = (key.incarnation ?? incarnation) === incarnation && isFinal(key.from, page);
+    const isImmutable = (key.incarnation ?? incarnation) === incarnation && isImmutablePage(key.from, page);
     const body = pack([page]) as Uint8Array<ArrayBuffer>;
     const metadata: PageMetadata = { index, incarnation, isImmutable, bytes: body.length };
     const headers = {
@@ -113,7 +114,7 @@ export async function answerMiss(
     };
     return new Response(body, { headers });
   } catch (error) {
-    return problemResponse(error instanceof Problem ? error : internalProblem(error));
+    return problemResponse(error instanceof ProblemError ? error : internalProblem(error));
   } finally {
     workingSets.get(request)?.clear();
   }
@@ -140,5 +141,5 @@ export async function readUncached(
 }
 
 /** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */
-export const isFinal = (from: PageStart, page: Page): boolean =>
-  from.at === "seq" && !isEmpty(page) && (page.next < page.tail || page.state.closed);
+export const isImmutablePage = (from: PageStart, page: PageResult): boolean =>
+  from.at === "seq" && !isEmptyPage(page) && (page.next < page.tail || page.state.closed);

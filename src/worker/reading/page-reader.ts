@@ -1,16 +1,16 @@
 import type { Context } from "hono";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import {
   type Consistency,
   found,
+  RENEWALS_MAX,
   type RequestContext,
   renew,
-  renewalsMax,
   waitWithin,
 } from "../../routing/context.ts";
-import { assertWithin, refusalProblem } from "../../routing/refusal.ts";
+import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
 import type { Shard } from "../../routing/shard.ts";
 import type { Call } from "../../routing/world.ts";
 import { type AppEnv, callOf } from "../http/request-context.ts";
@@ -27,7 +27,7 @@ export interface ReadOptions extends Consistency {
   readonly onlyPublic?: boolean;
   readonly allowMissing?: true | undefined;
   /** Whether another read renews the log's time to live for this page. */
-  readonly isRenewedElsewhere?: (page: Page) => boolean;
+  readonly isRenewedElsewhere?: (page: PageResult) => boolean;
 }
 
 /** Reads pages of one log: from the nodes, or through the cache. */
@@ -46,7 +46,7 @@ export type OpenWatch = (ctx: RequestContext, log: string, after: FoundPage) => 
 /**
  * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no watch.
  */
-const briefMs = 1_000;
+const BRIEF_MS = 1_000;
 
 /**
  * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for
@@ -64,7 +64,7 @@ export class PageReader {
   #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
-  readonly #renewals = new Renewals(renewalsMax);
+  readonly #renewals = new Renewals(RENEWALS_MAX);
   readonly #openWatch: OpenWatch;
   /** If the last page reached the tail: the empty page that follows it. */
   #end: FoundPage | null = null;
@@ -106,7 +106,7 @@ export class PageReader {
    * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the caller must `close`
    * the reader. Throws as `page`, and as `Renewals.assertLeft`.
    */
-  async follow(seq: number, waitMs: number): Promise<Page> {
+  async follow(seq: number, waitMs: number): Promise<PageResult> {
     // A long read never waits, and must not end before its last record.
     if (waitMs > 0) this.#renewals.assertLeft(this.#ctx.api.world.now());
     const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
@@ -131,19 +131,19 @@ export class PageReader {
     const { timeout_ms, consistency, until } = this.#options;
     const call = callOf(this.#c, this.#ctx.api.world, timeout_ms);
     const first = known ?? (await this.#ask(call, from, 0, consistency));
-    assertWithin(from, first.page, this.#log);
+    assertInRange(from, first.page, this.#log);
     await this.#renew(call, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
     // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire meanwhile.
     const ms = waitWithin(first.page.state, waitMs);
     const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
-    assertWithin(from, second.page, this.#log);
+    assertInRange(from, second.page, this.#log);
     return second;
   }
 
   /** A page that renews nothing still asks the leader whether its log has expired. */
-  #renew(call: Call, page: Page): Promise<void> {
+  #renew(call: Call, page: PageResult): Promise<void> {
     const now = this.#ctx.api.world.now();
     const isCovered = this.#renewals.covers(now) || this.#options.isRenewedElsewhere?.(page);
     this.#renewals.note(page.state, now);
@@ -159,8 +159,8 @@ export class PageReader {
     const isChanged = ({ page }: FoundPage): boolean =>
       page.tail !== seq || isEnd(page) || isMissing(page) !== isMissing(empty.page);
     if (this.#watch === null) {
-      if (waitMs <= briefMs) return inNode(waitMs);
-      const soon = Math.abs(world.now() - timestamp) < briefMs ? await inNode(briefMs) : empty;
+      if (waitMs <= BRIEF_MS) return inNode(waitMs);
+      const soon = Math.abs(world.now() - timestamp) < BRIEF_MS ? await inNode(BRIEF_MS) : empty;
       if (isChanged(soon)) return soon;
       const ctx = { ...this.#context({ ...call, deadline: endsAt }), shard: this.#shard };
       this.#watch = await this.#openWatch(ctx, this.#log, empty);
@@ -216,6 +216,6 @@ export class PageReader {
 }
 
 /** Whether a page is empty, but more records can come. */
-export function mayGrow(page: Page, until: number = Number.POSITIVE_INFINITY): boolean {
+export function mayGrow(page: PageResult, until: number = Number.POSITIVE_INFINITY): boolean {
   return page.from === page.tail && page.from < until && !isEnd(page);
 }

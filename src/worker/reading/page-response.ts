@@ -8,11 +8,11 @@ import {
   snapshotMember,
 } from "../../protocol/records/page-body.ts";
 import { isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { accounts, paidBody, paidPages } from "../http/account.ts";
 
 /** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
-export function pageResponse(request: Request, asked: AskedPage, page: Page, index: number): Response {
+export function pageResponse(request: Request, asked: AskedPage, page: PageResult, index: number): Response {
   const headers = headersOf(asked, page, index);
   if (asked.format === "raw") return rawRecord(request, page, headers);
   const { before, after } = envelope(asked.format, page);
@@ -21,13 +21,13 @@ export function pageResponse(request: Request, asked: AskedPage, page: Page, ind
 
 type HeaderValues = Readonly<Record<string, string>>;
 
-function headersOf(asked: AskedPage, page: Page, index: number): HeaderValues {
+function headersOf(asked: AskedPage, page: PageResult, index: number): HeaderValues {
   const headers = { ...pageHeaders(page, index), "Content-Type": mediaTypes[asked.format] };
   return isImmutable(asked, page) ? { ...headers, ...immutableHeaders(asked, page.log) } : headers;
 }
 
 /** The headers of every page, in every format. */
-export function pageHeaders(page: Page, index: number): HeaderValues {
+export function pageHeaders(page: PageResult, index: number): HeaderValues {
   return {
     "Cache-Control": "no-store",
     "X-Content-Type-Options": "nosniff",
@@ -41,7 +41,7 @@ export function pageHeaders(page: Page, index: number): HeaderValues {
 }
 
 /** The texts around the records of a page, and between its parts. In NDJSON, a snapshot is the first line. */
-function envelope(format: ManyFormat, page: Page) {
+function envelope(format: ManyFormat, page: PageResult) {
   const { snapshot } = page;
   if (format !== "json")
     return { before: snapshot ? `${snapshotJson(snapshot, true)}\n` : "", between: "", after: "" };
@@ -51,7 +51,7 @@ function envelope(format: ManyFormat, page: Page) {
 }
 
 /** The bytes of one record; 204 if there is none yet. */
-function rawRecord(request: Request, page: Page, headers: HeaderValues): Response {
+function rawRecord(request: Request, page: PageResult, headers: HeaderValues): Response {
   const [sequenced] = recordsOf(page);
   if (sequenced === undefined) {
     const { "Content-Type": _, ...others } = headers;
@@ -70,8 +70,8 @@ function rawRecord(request: Request, page: Page, headers: HeaderValues): Respons
 export async function longResponse(
   request: Request,
   asked: AskedPage & { readonly format: ManyFormat },
-  { page: first, index }: { readonly page: Page; readonly index: number },
-  follow: (seq: number) => Promise<Page>,
+  { page: first, index }: { readonly page: PageResult; readonly index: number },
+  follow: (seq: number) => Promise<PageResult>,
 ): Promise<Response> {
   const whole = wholePage(asked, first);
   const { before } = envelope(asked.format, first);
@@ -79,7 +79,7 @@ export async function longResponse(
   // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would pay for it.
   const ready = [pageBytes(first, asked.format, before)];
   let { next } = first;
-  const add = (page: Page): void => {
+  const add = (page: PageResult): void => {
     if (page.log !== whole.log) throw new Error("the log was deleted while it was read");
     next = page.next;
     ready.push(pageBytes(page, asked.format, between));
@@ -97,7 +97,7 @@ export async function longResponse(
 }
 
 /** A page that spans all records of a long read. It has none of their bytes. */
-export function wholePage({ limit, until }: AskedPage, first: Page): Page {
+export function wholePage({ limit, until }: AskedPage, first: PageResult): PageResult {
   const end = Math.min(until ?? first.tail, first.tail);
   const next = toSeq(Math.max(first.next, Math.min(end, first.from + limit)));
   return { ...withoutRecords(first), next, complete: next >= end };
@@ -113,7 +113,7 @@ export interface AskedPage {
 }
 
 /** Whether a page never changes: it begins at a sequence number, and ends before the tail. */
-function isImmutable({ from }: AskedPage, { next, tail }: Page): boolean {
+function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
   return from.at === "seq" && next < tail;
 }
 

@@ -5,7 +5,7 @@ import type { PageStart } from "../../protocol/transport/requests.ts";
 import { accessTokenQuery } from "../http/query-and-headers.ts";
 
 const positionPattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
-const timePrefix = "time:";
+const TIME_PREFIX = "time:";
 
 /** The most records of one page. A longer read takes several pages. */
 export const PAGE_RECORDS_MAX = 10_000;
@@ -16,7 +16,7 @@ export const PAGE_BYTES_DEFAULT = 1_048_576;
 const fromParameter = z
   .string()
   .transform((text, context): PageStart => {
-    const start = text.startsWith(timePrefix) ? timeStart(text.slice(timePrefix.length)) : seqStart(text);
+    const start = text.startsWith(TIME_PREFIX) ? timeStart(text.slice(TIME_PREFIX.length)) : seqStart(text);
     if (typeof start !== "string") return start;
     context.addIssue(start);
     return z.NEVER;
@@ -79,7 +79,7 @@ export const readQuery = z
     message: "is not for from=snapshot: the snapshot may lie beyond it",
   });
 
-export const readHeaders = z.object({
+export const readRequestHeaders = z.object({
   "last-event-id": z
     .string()
     .optional()

@@ -1,11 +1,11 @@
 import type { Settings } from "../../core/log/settings.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 
 /**
  * For this share of a time to live, a renewal covers the later pages of its request. A page waits for at most
  * half of the time to live, so the reader has 40 % of it left to ask again.
  */
-const coveredShare = 0.1;
+const COVERED_SHARE = 0.1;
 
 /**
  * Decides which pages of one request renew their log's time to live. A renewal is a replicated write. If each
@@ -30,12 +30,12 @@ export class Renewals {
   note({ ttlS }: Settings, at: number): void {
     if (ttlS === null || this.covers(at)) return;
     this.#left -= 1;
-    this.#last = { at, ms: ttlS * 1_000 * coveredShare };
+    this.#last = { at, ms: ttlS * 1_000 * COVERED_SHARE };
   }
 
   /** Throws `too-many-requests` if the next page needs a renewal and none is left. A stream then ends. */
   assertLeft(now: number): void {
     if (this.#left <= 0 && !this.covers(now))
-      throw new Problem("too-many-requests", "The request has used up its renewals of the log.");
+      throw new ProblemError("too-many-requests", "The request has used up its renewals of the log.");
   }
 }

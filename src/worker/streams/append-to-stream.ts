@@ -2,14 +2,14 @@ import { WRITER_SEQ_LENGTH_MAX } from "../../core/log/limits.ts";
 import { appendCommand } from "../../core/log/state.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { producerHeaders, producerOf } from "../../protocol/http/parameters.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { execute } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders, progressHeaders } from "./headers.ts";
-import { contentTypeOf, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
+import { contentTypeOf, messageDocs, readMessages, toOptionalBatch, toRecords } from "./messages.ts";
 import { streamParams, writeRefusal } from "./request.ts";
 
 const appendHeaders = z.object({
@@ -63,15 +63,16 @@ export const appendToStream = route({
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
     // An empty body has no type.
     if (body.length === 0) {
-      if (!closes) throw new Problem("invalid-body", "The body is empty.");
+      if (!closes) throw new ProblemError("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;
       const { tail, state } = await execute(await context(), close, writeRefusal);
       return c.body(null, 204, { ...endHeaders(tail, state.closed), ...progressHeaders(producer, null) });
     }
     const contentType = contentTypeOf(c.req.raw.headers);
     if (contentType === null) throw invalidParameter("header", "Content-Type", "is needed with a body");
-    const batch = toBatch(toRecords(body, contentType));
-    if (batch === null) throw new Problem("invalid-body", "The array is empty: there is nothing to append.");
+    const batch = toOptionalBatch(toRecords(body, contentType));
+    if (batch === null)
+      throw new ProblemError("invalid-body", "The array is empty: there is nothing to append.");
     const command = appendCommand(name, batch, { producer, contentType, writerSeq, closes });
     const { call, shard } = await context();
     const outcome = await api.shards.command(call, shard, command);

@@ -1,12 +1,12 @@
 import { JSON_TYPE } from "../../core/log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../core/log/limits.ts";
-import type { LogRecord } from "../../core/log/records.ts";
+import type { RawRecord } from "../../core/log/records.ts";
 import { createCommand, plainSettings } from "../../core/log/state.ts";
 import type { CreateCommand, LogState } from "../../core/log/types.ts";
 import { assertMayFork } from "../../protocol/auth/grant.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
 import { naturalParameter, parsedText } from "../../protocol/http/parameters.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
@@ -15,10 +15,17 @@ import { recordsOf } from "../../protocol/records/page-body.ts";
 import { bytesRecord } from "../../protocol/records/record-input.ts";
 import { ask, execute, newest, type RequestContext } from "../../routing/context.ts";
 import { route } from "../http/api-route.ts";
-import { purge } from "../reading/page-cache.ts";
+import { purgeCachedPages } from "../reading/page-cache.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { closingHeader, endHeaders } from "./headers.ts";
-import { contentTypeOf, DEFAULT_TYPE, messageDocs, readMessages, toBatch, toRecords } from "./messages.ts";
+import {
+  contentTypeOf,
+  DEFAULT_TYPE,
+  messageDocs,
+  readMessages,
+  toOptionalBatch,
+  toRecords,
+} from "./messages.ts";
 import { creationRefusal, sourceName, streamParams } from "./request.ts";
 
 /** The headers of `PUT` with the stream's settings (§5.1). */
@@ -85,7 +92,7 @@ export const createStream = route({
       asked === null ? { fork: null, first: [] } : await forked(ctx, contentType, asked);
     const settings = { ...plainSettings, ...expiry, contentType };
     const { "stream-closed": closed } = headers;
-    const batch = toBatch([...first, ...records]);
+    const batch = toOptionalBatch([...first, ...records]);
     const command = createCommand(name, { settings, fork, closed, batch, existing: "match" });
     const { fresh, tail, state } = await execute(ctx, command, creationRefusal).catch((error: unknown) =>
       explainExisting(ctx, command, error),
@@ -108,7 +115,7 @@ export const deleteStream = route({
   responses: { 204: { description: "The stream is deleted." } },
   async handle({ c, params, context }) {
     await execute(await context(), { kind: "delete", name: params.path });
-    purge(c, params.path);
+    purgeCachedPages(c, params.path);
     return c.body(null, 204);
   },
 });
@@ -148,7 +155,7 @@ export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => 
 }
 
 /** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */
-const nowhere = Number.MAX_SAFE_INTEGER;
+const NOWHERE = Number.MAX_SAFE_INTEGER;
 
 /**
  * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
@@ -157,13 +164,13 @@ const nowhere = Number.MAX_SAFE_INTEGER;
 async function forked(ctx: RequestContext, contentType: string | null, { byte, ...asked }: ForkRequest) {
   const { sourceName, anchor } = asked;
   const subOffset = asked.subOffset + byte;
-  const cut = (at: number | null, ...first: LogRecord[]) => ({ fork: { ...asked, subOffset, at }, first });
+  const cut = (at: number | null, ...first: RawRecord[]) => ({ fork: { ...asked, subOffset, at }, first });
   if (subOffset === 0) return cut(null);
-  if (anchor === null) return cut(nowhere);
+  if (anchor === null) return cut(NOWHERE);
   // JSON has no offsets within a record, because its sub-offset counts messages.
-  if (contentType === JSON_TYPE) return cut(byte > 0 ? nowhere : Math.min(nowhere, anchor + subOffset));
+  if (contentType === JSON_TYPE) return cut(byte > 0 ? NOWHERE : Math.min(NOWHERE, anchor + subOffset));
   const record = await recordAt(ctx, sourceName, anchor);
-  if (record === null || record.length < subOffset) return cut(nowhere);
+  if (record === null || record.length < subOffset) return cut(NOWHERE);
   return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
 }
 
@@ -185,13 +192,13 @@ async function recordAt(ctx: RequestContext, name: string, seq: number): Promise
 
 /** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
 async function explainExisting(ctx: RequestContext, command: CreateCommand, error: unknown): Promise<never> {
-  if (!(error instanceof Problem) || error.kind !== "log-exists") throw error;
+  if (!(error instanceof ProblemError) || error.kind !== "log-exists") throw error;
   // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
   const state = await stateOf(ctx, command.name).catch(() => null);
   if (state === null) throw error;
   const differing = differences(command, state);
   const detail = `The stream ${command.name} exists with other settings: ${differing.join("; ")}.`;
-  throw new Problem(error.kind, detail, error.options);
+  throw new ProblemError(error.kind, detail, error.options);
 }
 
 function differences({ settings, closed, fork }: CreateCommand, state: LogState): readonly string[] {

@@ -1,8 +1,8 @@
 import type { Context } from "hono";
 import type { LogId } from "../../core/log/types.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
-import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
-import type { Page } from "../../protocol/transport/requests.ts";
+import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
+import type { PageResult } from "../../protocol/transport/requests.ts";
 import { lastsWithin } from "../../routing/context.ts";
 import type { World } from "../../routing/world.ts";
 import { paidBody, paidPages } from "../http/account.ts";
@@ -10,7 +10,7 @@ import type { AppEnv } from "../http/request-context.ts";
 import type { Pages } from "../reading/page-reader.ts";
 import { kindOf } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
-import { cacheHeaders, pageHeaders, type Start } from "./reader.ts";
+import { cacheHeaders, type StreamStart, streamHeaders } from "./reader.ts";
 import { PageEvents } from "./sse-events.ts";
 
 /** How long a long poll waits, ms. */
@@ -19,8 +19,8 @@ export const LONG_POLL_MS = 20_000;
 /** A request that follows a stream. */
 export interface Live {
   /** The first page, read when the request arrived. */
-  readonly first: Page;
-  readonly start: Start;
+  readonly first: PageResult;
+  readonly start: StreamStart;
   /** The cursor of the last answer. */
   readonly cursor: number | null;
   readonly reader: Pages;
@@ -33,9 +33,9 @@ export interface Live {
 export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number): Promise<Response> {
   const { start, world, cursor } = request;
   const page = await nextRecords(request, waitMs).finally(() => request.reader.close());
-  const { "Content-Type": contentType, ...headers } = pageHeaders(page);
+  const { "Content-Type": contentType, ...headers } = streamHeaders(page);
   headers["Stream-Cursor"] = String(nextCursor(cursor, world.now(), world.random()));
-  if (isEmpty(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
+  if (isEmptyPage(page)) return c.body(null, 204, { ...headers, "Cache-Control": "no-store" });
   Object.assign(headers, { "Content-Type": contentType }, cacheHeaders(page, start));
   // If the read starts within a record, the first page is never empty. So `start.byte` belongs to this page.
   const body = pageBody(page, kindOf(page.state.contentType), start.byte);
@@ -43,10 +43,10 @@ export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number
 }
 
 /** The first page with records. The page is empty if the stream is closed, the poll times out, or the token expires. */
-async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<Page> {
+async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<PageResult> {
   const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
   let page = first;
-  while (isEmpty(page) && !isEnd(page)) {
+  while (isEmptyPage(page) && !isEnd(page)) {
     const leftMs = deadline - world.now();
     if (leftMs <= 0) break;
     page = await reader.follow(page.next, leftMs);
@@ -55,7 +55,7 @@ async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: nu
 }
 
 /** When a live request ends: after `ms`, or earlier if the stream has a short time to live or the token expires. */
-function deadlineOf({ state }: Page, now: number, ms: number, expiresAt: number | null): number {
+function deadlineOf({ state }: PageResult, now: number, ms: number, expiresAt: number | null): number {
   return Math.min(now + lastsWithin(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
 }
 
@@ -73,9 +73,9 @@ export async function serverSentEvents(
     now: () => world.now(),
     follow: (seq: number, waitMs: number) => reader.follow(seq, waitMs),
     close: () => reader.close(),
-    eventsOf: (page: Page) => events.of(page, Math.max(floor, nextCursor(null, world.now(), 0))),
+    eventsOf: (page: PageResult) => events.of(page, Math.max(floor, nextCursor(null, world.now(), 0))),
   };
-  return c.body(await paidPages(c.req.raw, eventStream(first, source), "end"), 200, {
+  return c.body(await paidPages(c.req.raw, pageEvents(first, source), "end"), 200, {
     "Content-Type": "text/event-stream",
     "Cache-Control": "no-cache",
     ...(kind === "binary" ? { "Stream-SSE-Data-Encoding": "base64" } : {}),
@@ -98,8 +98,8 @@ export interface EventSource {
   /** The current time, ms. */
   now(): number;
   /** Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early. */
-  follow(seq: number, waitMs: number): Promise<Page>;
-  eventsOf(page: Page): string;
+  follow(seq: number, waitMs: number): Promise<PageResult>;
+  eventsOf(page: PageResult): string;
   /** No more pages are needed. */
   close(): void;
 }
@@ -111,11 +111,11 @@ const utf8 = new TextEncoder();
  * slow reader costs no memory. The events end at the end of a closed stream, when their time or their pages are used up, when the
  * token expires, when another incarnation of the stream begins, and when a page can't be read: a new request then learns why.
  */
-export function eventStream(first: Page, source: EventSource): ReadableStream<Uint8Array> {
+export function pageEvents(first: PageResult, source: EventSource): ReadableStream<Uint8Array> {
   const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
   // No page is kept once it is sent, so a waiting reader costs almost no memory.
-  let ready: Page | null = first;
-  let reading: Promise<Page | null> = Promise.resolve(null);
+  let ready: PageResult | null = first;
+  let reading: Promise<PageResult | null> = Promise.resolve(null);
   let seq: number = first.next;
   const { log } = first;
   let pages = 0;
@@ -146,7 +146,7 @@ async function nextPage(
   log: LogId,
   seq: number,
   deadline: number,
-): Promise<Page | null> {
+): Promise<PageResult | null> {
   const leftMs = deadline - source.now();
   if (leftMs <= 0) return null;
   const page = await source.follow(seq, Math.min(QUIET_MS, leftMs)).catch(nullIfProblem);
@@ -154,11 +154,11 @@ async function nextPage(
 }
 
 /** The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a cached answer. */
-const intervalMs = 20_000;
+const INTERVAL_MS = 20_000;
 /** 9 October 2024, where the protocol's count begins. */
-const epochMs = Date.UTC(2024, 9, 9);
+const EPOCH_MS = Date.UTC(2024, 9, 9);
 /** A reader's cursor that has reached the current interval jumps ahead by at most this time, s. */
-const jitterSMax = 3_600;
+const JITTER_SMAX = 3_600;
 
 /** A bound above every cursor of this server. */
 export const CURSOR_MAX = 1_000_000_000_000;
@@ -168,8 +168,8 @@ export const CURSOR_MAX = 1_000_000_000_000;
  * already. `now` is in ms since the epoch, `random` uniform in [0, 1).
  */
 export function nextCursor(given: number | null, now: number, random: number): number {
-  const interval = Math.max(0, Math.floor((now - epochMs) / intervalMs));
+  const interval = Math.max(0, Math.floor((now - EPOCH_MS) / INTERVAL_MS));
   if (given === null || given < interval) return interval;
-  const jitterS = 1 + random * (jitterSMax - 1);
-  return given + Math.ceil((jitterS * 1_000) / intervalMs);
+  const jitterS = 1 + random * (JITTER_SMAX - 1);
+  return given + Math.ceil((jitterS * 1_000) / INTERVAL_MS);
 }

@@ -1,20 +1,20 @@
 import { JSON_TYPE } from "../../core/log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
-import { encodeRecords, type LogRecord } from "../../core/log/records.ts";
+import { encodeRecords, type RawRecord } from "../../core/log/records.ts";
 import type { Batch } from "../../core/log/types.ts";
 import {
   blanksEnd,
-  closeArray,
+  CLOSE_ARRAY,
   JSON_DEPTH_MAX,
-  none,
-  openArray,
+  NONE,
+  OPEN_ARRAY,
   partsEnd,
-  unscannable,
+  UNSCANNABLE,
   valueEnd,
 } from "../../protocol/http/json-scanner.ts";
 import { isMediaType, parseMediaType } from "../../protocol/http/media-type.ts";
 import { decodeText, parseJson } from "../../protocol/http/parse-json.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { JSON_BODY_BYTES_MAX } from "../../protocol/records/append-body.ts";
@@ -35,36 +35,36 @@ export function readMessages(request: Request): Promise<Uint8Array> {
  * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is a record, and any
  * other value is one record. Throws the problems `invalid-body` and `too-large`.
  */
-export function toRecords(body: Uint8Array, contentType: string | null): readonly LogRecord[] {
+export function toRecords(body: Uint8Array, contentType: string | null): readonly RawRecord[] {
   if (body.length === 0) return [];
   if (contentType !== JSON_TYPE) return [bytesRecord(body)];
   const text = decodeText(body);
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
-  const records: LogRecord[] = [];
+  const records: RawRecord[] = [];
   const take = (at: number): number => {
-    const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : none;
-    if (end !== none) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
+    const end = records.length < MESSAGES_MAX ? valueEnd(body, at, JSON_DEPTH_MAX) : NONE;
+    if (end !== NONE) records.push({ format: "json", headers: [], value: body.subarray(at, end) });
     return end;
   };
   const start = blanksEnd(body, hasByteOrderMark ? 3 : 0);
-  const end = body[start] === openArray ? partsEnd(body, start, closeArray, take) : take(start);
-  if (end !== none && blanksEnd(body, end) === body.length) return records;
+  const end = body[start] === OPEN_ARRAY ? partsEnd(body, start, CLOSE_ARRAY, take) : take(start);
+  if (end !== NONE && blanksEnd(body, end) === body.length) return records;
   // `JSON.parse` gives the best message about a syntax error.
   const value = parseJson(text);
   if (Array.isArray(value) && value.length > MESSAGES_MAX) {
     const detail = `A body has at most ${MESSAGES_MAX} messages.`;
-    throw new Problem("too-large", detail, { members: { records_max: MESSAGES_MAX } });
+    throw new ProblemError("too-large", detail, { members: { records_max: MESSAGES_MAX } });
   }
-  throw invalidRecord(records.length, unscannable);
+  throw invalidRecord(records.length, UNSCANNABLE);
 }
 
 /** The batch of some records; null for none. Throws the problem `too-large`. */
-export function toBatch(records: readonly LogRecord[]): Batch | null {
+export function toOptionalBatch(records: readonly RawRecord[]): Batch | null {
   if (records.length === 0) return null;
   const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= BATCH_BYTES_MAX) return { count: records.length, records: encodeRecords(records) };
   const detail = `The messages have ${bytes} bytes; the limit is ${BATCH_BYTES_MAX}.`;
-  throw new Problem("too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
+  throw new ProblemError("too-large", detail, { members: { bytes, bytes_max: BATCH_BYTES_MAX } });
 }
 
 export const DEFAULT_TYPE = "application/octet-stream";

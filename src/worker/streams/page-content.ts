@@ -1,10 +1,10 @@
 import { ByteWriter, concat } from "../../core/log/bytes.ts";
 import type { BatchReader } from "../../core/log/records.ts";
-import { closeArray, comma, openArray, quote } from "../../protocol/http/json-scanner.ts";
+import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, QUOTE } from "../../protocol/http/json-scanner.ts";
 import type { StreamPosition } from "../../protocol/http/stream-offset.ts";
 import { eachRecord, recordsOf } from "../../protocol/records/page-body.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
-import type { Page } from "../../protocol/transport/requests.ts";
+import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
 
 /** This decoder keeps a byte-order mark at the beginning of a text. */
@@ -14,18 +14,18 @@ export const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true 
  * The records of a page for a reader: for JSON one array (§9.1.5), else the bytes one after the other, without the
  * first `skip` bytes.
  */
-export function pageBody(page: Page, kind: ContentKind, skip = 0): Uint8Array<ArrayBuffer> {
+export function pageBody(page: PageResult, kind: ContentKind, skip = 0): Uint8Array<ArrayBuffer> {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
   if (kind !== "json") {
     eachRecord(page, ({ bytes, start, end }) => out.bytes(bytes, start, end));
     return out.finish().subarray(skip);
   }
-  out.number(openArray, 1);
+  out.number(OPEN_ARRAY, 1);
   eachRecord(page, (batch, seq) => {
-    if (seq > page.from) out.number(comma, 1);
+    if (seq > page.from) out.number(COMMA, 1);
     writeValue(out, batch);
   });
-  out.number(closeArray, 1);
+  out.number(CLOSE_ARRAY, 1);
   return out.finish();
 }
 
@@ -35,9 +35,9 @@ function writeValue(out: ByteWriter, batch: BatchReader): void {
   if (format === "json") out.bytes(bytes, start, end);
   else if (format === "text") out.text(JSON.stringify(decoder.decode(batch.value())));
   else {
-    out.number(quote, 1);
+    out.number(QUOTE, 1);
     out.base64(batch.value());
-    out.number(quote, 1);
+    out.number(QUOTE, 1);
   }
 }
 
@@ -68,7 +68,7 @@ export class TextFlow {
     this.#skip = skip;
   }
 
-  take(page: Page): TextChunk {
+  take(page: PageResult): TextChunk {
     const pieces = [...this.#held, ...this.#piecesOf(page)];
     const whole = concat(pieces.map(({ bytes }) => bytes));
     const length = isEnd(page) ? whole.length : sendableLength(whole);
@@ -78,7 +78,7 @@ export class TextFlow {
     return { text: decoder.decode(whole.subarray(0, length)), next };
   }
 
-  #piecesOf(page: Page): readonly Piece[] {
+  #piecesOf(page: PageResult): readonly Piece[] {
     return Array.from(recordsOf(page), ({ seq, record }) => {
       const byte = this.#skip;
       this.#skip = 0;

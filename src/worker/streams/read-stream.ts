@@ -3,8 +3,8 @@ import { naturalParameter, parsedText, TIMEOUT_MS } from "../../protocol/http/pa
 import { parseOffset } from "../../protocol/http/stream-offset.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
-import type { Page } from "../../protocol/transport/requests.ts";
-import { describeLog, newest } from "../../routing/context.ts";
+import type { PageResult } from "../../protocol/transport/requests.ts";
+import { fetchDescription, newest } from "../../routing/context.ts";
 import { authorizeReader } from "../auth/anonymous.ts";
 import { credentialOfReader } from "../auth/credential.ts";
 import { paidBody } from "../http/account.ts";
@@ -13,22 +13,22 @@ import { accessTokenQuery } from "../http/query-and-headers.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { CachedReader } from "../reading/cached-reader.ts";
 import { openWatch } from "../reading/open-socket.ts";
-import { cacheOf, isFinal } from "../reading/page-cache.ts";
+import { cacheOf, isImmutablePage } from "../reading/page-cache.ts";
 import { header } from "../reading/page-header-docs.ts";
 import { PageReader } from "../reading/page-reader.ts";
-import { readHeaders } from "../reading/read-parameters.ts";
+import { readRequestHeaders } from "../reading/read-parameters.ts";
 import { documentedHeaders } from "./header-docs.ts";
 import { endHeaders } from "./headers.ts";
 import { CURSOR_MAX, LONG_POLL_MS, longPoll, nextCursor, serverSentEvents } from "./live.ts";
 import { DEFAULT_TYPE, kindOf, messageDocs } from "./messages.ts";
 import { pageBody } from "./page-content.ts";
-import { cacheHeaders, firstPage, isNamed, pageHeaders, type Start } from "./reader.ts";
+import { cacheHeaders, firstPage, isNamed, type StreamStart, streamHeaders } from "./reader.ts";
 import { streamParams } from "./request.ts";
 import { controlOutput } from "./sse-events.ts";
 
-const beginning: Start = { from: { at: "earliest" }, byte: 0 };
+const beginning: StreamStart = { from: { at: "earliest" }, byte: 0 };
 
-function startAt(token: string): Start | null {
+function startAt(token: string): StreamStart | null {
   if (token === "-1") return beginning;
   if (token === "now") return { from: { at: "tail" }, byte: 0 };
   const position = parseOffset(token);
@@ -63,7 +63,7 @@ export const readStream = route({
   security: [{ bearer: ["read"] }],
   params: streamParams,
   query: readQuery,
-  headers: readHeaders.pick({ "if-none-match": true }),
+  headers: readRequestHeaders.pick({ "if-none-match": true }),
   responses: {
     200: {
       description: "The current messages, or the next ones.",
@@ -121,16 +121,16 @@ export const readStream = route({
       });
     }
     // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.
-    const isStale = isCached && !isAnonymous && !isFinal(start.from, first);
+    const isStale = isCached && !isAnonymous && !isImmutablePage(start.from, first);
     const page = isStale ? await firstPage(await direct(), start) : first;
     return catchUp(c, page, start, nextCursor(null, world.now(), 0));
   },
 });
 
 /** The cursor lets the reader's next request use the cache. */
-function catchUp(c: Context<AppEnv>, page: Page, start: Start, cursor: number): Response {
+function catchUp(c: Context<AppEnv>, page: PageResult, start: StreamStart, cursor: number): Response {
   const headers: Record<string, string> = {
-    ...pageHeaders(page),
+    ...streamHeaders(page),
     ...cacheHeaders(page, start),
     "Stream-Cursor": String(cursor),
   };
@@ -153,7 +153,7 @@ export const headStream = route({
     },
   },
   async handle({ c, params, context }) {
-    const { tail, state } = (await describeLog(await context(), params.path, newest, false)).log;
+    const { tail, state } = (await fetchDescription(await context(), params.path, newest, false)).log;
     return c.body(null, 200, {
       ...endHeaders(tail, state.closed),
       ...(state.ttlS !== null && { "Stream-TTL": String(state.ttlS) }),

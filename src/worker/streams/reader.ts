@@ -1,8 +1,8 @@
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import { recordsOf } from "../../protocol/records/page-body.ts";
 import { isEnd } from "../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../protocol/transport/requests.ts";
+import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import type { Pages } from "../reading/page-reader.ts";
 import { entityTags } from "../reading/page-response.ts";
 import { endHeaders } from "./headers.ts";
@@ -10,7 +10,7 @@ import { DEFAULT_TYPE, kindOf } from "./messages.ts";
 import { sendableLength } from "./page-content.ts";
 
 /** Where a read begins. */
-export interface Start {
+export interface StreamStart {
   readonly from: PageStart;
   /** Bytes of the first record to leave out. */
   readonly byte: number;
@@ -20,9 +20,9 @@ export interface Start {
  * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a record at a byte where
  * no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
  */
-export async function firstPage(reader: Pages, start: Start, waitMs = 0): Promise<Page> {
+export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): Promise<PageResult> {
   const { page } = await reader.page(start.from, waitMs).catch((error: unknown) => {
-    const isBeyond = error instanceof Problem && error.kind === "beyond-tail";
+    const isBeyond = error instanceof ProblemError && error.kind === "beyond-tail";
     throw isBeyond ? invalidParameter("query", "offset", "is beyond the stream's end") : error;
   });
   if (start.byte === 0 || isPositionOfEvents(page, start.byte)) return page;
@@ -30,7 +30,7 @@ export async function firstPage(reader: Pages, start: Start, waitMs = 0): Promis
 }
 
 /** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
-function isPositionOfEvents(page: Page, byte: number): boolean {
+function isPositionOfEvents(page: PageResult, byte: number): boolean {
   if (kindOf(page.state.contentType) !== "text") return false;
   const [first] = recordsOf(page);
   const value = first?.record.value ?? new Uint8Array();
@@ -38,7 +38,7 @@ function isPositionOfEvents(page: Page, byte: number): boolean {
 }
 
 /** The headers of a page (§5.6). */
-export function pageHeaders(page: Page): Record<string, string> {
+export function streamHeaders(page: PageResult): Record<string, string> {
   return {
     ...endHeaders(page.next, isEnd(page)),
     ...(page.complete ? { "Stream-Up-To-Date": "true" } : {}),
@@ -50,7 +50,7 @@ export function pageHeaders(page: Page): Record<string, string> {
  * The tag of a page (§10.1). A reader's own cache may keep the page, but must revalidate it, so that it never outlives its messages.
  * A page for the offset `now` differs each time.
  */
-export function cacheHeaders(page: Page, { from, byte }: Start): Record<string, string> {
+export function cacheHeaders(page: PageResult, { from, byte }: StreamStart): Record<string, string> {
   if (from.at === "tail") return { "Cache-Control": "no-store" };
   return { "Cache-Control": "private, no-cache", Vary: "Authorization", ETag: etagOf(page, byte) };
 }
@@ -59,7 +59,7 @@ export function cacheHeaders(page: Page, { from, byte }: Start): Record<string, 
  * The entity tag of a page (§10.1): the incarnation of the stream, the records, the byte in the first one, and whether the page reaches
  * the tail or the end of a closed stream, because the page's headers report this too.
  */
-export function etagOf(page: Page, byte = 0): string {
+export function etagOf(page: PageResult, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;
   const end = isEnd(page) ? ":c" : page.complete ? ":t" : "";
   return `"${page.log}:${from}:${page.next}${end}"`;

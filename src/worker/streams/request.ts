@@ -2,12 +2,12 @@ import type { Context } from "hono";
 import { tryDecodeURIComponent } from "hono/utils/url";
 import type { Refusal } from "../../core/log/outcome.ts";
 import { logName } from "../../protocol/http/parameters.ts";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import { invalidParameter } from "../../protocol/http/validation.ts";
 import * as z from "../../protocol/http/zod.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
-import { describe } from "../http/api-route.ts";
+import { documentOperation } from "../http/api-route.ts";
 import type { Route } from "../http/lazy-app.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { preflightHeaderDocs } from "./header-docs.ts";
@@ -23,7 +23,7 @@ export const streamParams = z.object({
 
 /** Documents the answer to a preflight, for all paths below a stream root. */
 export const preflightStream: Route = (routes, _api, endpoint) =>
-  describe(routes, {
+  documentOperation(routes, {
     ...endpoint,
     summary: "What a page of another origin may do",
     description: "Open to all, unless `TIMBERLINE_CORS_ORIGINS` names origins. Needs no token.",
@@ -45,12 +45,12 @@ export function sourceName(c: Context<AppEnv>, header: string): string {
 }
 
 /** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
-export function creationRefusal(refusal: Refusal, name: string): Problem {
+export function creationRefusal(refusal: Refusal, name: string): ProblemError {
   switch (refusal.reason) {
     case "log-gone":
-      return new Problem("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
+      return new ProblemError("log-exists", `Forks of the deleted stream ${name} still need its messages.`);
     case "log-incomplete":
-      return new Problem(refusal.reason, `The stream ${name}, or its source, is being restored.`);
+      return new ProblemError(refusal.reason, `The stream ${name}, or its source, is being restored.`);
     case "beyond-tail":
       return invalidParameter(
         "header",
@@ -63,10 +63,10 @@ export function creationRefusal(refusal: Refusal, name: string): Problem {
 }
 
 /** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
-export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): Problem {
+export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): ProblemError {
   const problem = refusalProblem(refusal, name);
   const withHeaders = (headers: Record<string, string>) =>
-    new Problem(problem.kind, problem.message, { ...problem.options, headers });
+    new ProblemError(problem.kind, problem.message, { ...problem.options, headers });
   switch (refusal.reason) {
     case "log-closed":
       return withHeaders(endHeaders(refusal.tail, true));

@@ -1,26 +1,26 @@
 import type { MiddlewareHandler } from "hono";
-import { Problem } from "../../protocol/http/problem.ts";
+import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Api } from "../../routing/context.ts";
 import { type CorsPolicy, crossOrigin, problemHeaders, requestHeaders } from "../http/cross-origin.ts";
 import { type LazyApp, routesIn } from "../http/lazy-app.ts";
 import { headerDocs } from "./header-docs.ts";
 
-const stream = "/v1/stream/{path}";
+const STREAM = "/v1/stream/{path}";
 
-const noSubscriptions =
+const NO_SUBSCRIPTIONS =
   "Paths below __ds/ are reserved for subscriptions, which Timberline does not have. " +
   "To run code or call a webhook when records arrive, declare a handler: see docs/reference/handlers.md.";
 
 /** The routes of a stream, in the order of the document. */
 const modules = [
   routesIn(() => import("./read-stream.ts"), "streams", {
-    readStream: `get ${stream}`,
-    headStream: `head ${stream}`,
+    readStream: `get ${STREAM}`,
+    headStream: `head ${STREAM}`,
   }),
-  routesIn(() => import("./create-stream.ts"), "streams", { createStream: `put ${stream}` }),
-  routesIn(() => import("./append-to-stream.ts"), "streams", { appendToStream: `post ${stream}` }),
-  routesIn(() => import("./create-stream.ts"), "streams", { deleteStream: `delete ${stream}` }),
-  routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${stream}` }),
+  routesIn(() => import("./create-stream.ts"), "streams", { createStream: `put ${STREAM}` }),
+  routesIn(() => import("./append-to-stream.ts"), "streams", { appendToStream: `post ${STREAM}` }),
+  routesIn(() => import("./create-stream.ts"), "streams", { deleteStream: `delete ${STREAM}` }),
+  routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${STREAM}` }),
 ];
 
 /** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
@@ -41,7 +41,7 @@ export function streamRoutes(app: LazyApp, api: Api): void {
   app.use("/v1/stream/*", secure, shared);
   // A slash in a path may also be written %2F.
   app.on("ALL", ["/v1/stream/__ds/*", "/v1/stream/:reserved{__ds%2[Ff].*}"], () => {
-    throw new Problem("route-not-found", noSubscriptions);
+    throw new ProblemError("route-not-found", NO_SUBSCRIPTIONS);
   });
   for (const addTo of modules) addTo(app, api);
 }

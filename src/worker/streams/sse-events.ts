@@ -1,8 +1,8 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
 import { formatOffset, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
-import { isEmpty, isEnd } from "../../protocol/transport/answers.ts";
-import type { Page } from "../../protocol/transport/requests.ts";
+import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
+import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
 import { decoder, pageBody, type TextChunk, TextFlow } from "./page-content.ts";
 
@@ -36,15 +36,15 @@ export class PageEvents {
    * A page as events: a `data` event if there is any data, and then always a `control` event, which says where to continue. They
    * are sent together, so that no reader gets half of the pair.
    */
-  of(page: Page, cursor: number): string {
+  of(page: PageResult, cursor: number): string {
     const { text, next } = this.#textOf(page);
     return (text === "" ? "" : event("data", text)) + event("control", control(page, next, cursor));
   }
 
-  #textOf(page: Page): TextChunk {
+  #textOf(page: PageResult): TextChunk {
     if (this.#kind === "text") return this.#text.take(page);
     const next = { seq: page.next, byte: 0 };
-    if (isEmpty(page)) return { text: "", next };
+    if (isEmptyPage(page)) return { text: "", next };
     const body = pageBody(page, this.#kind);
     return { text: decoder.decode(this.#kind === "json" ? body : base64(body)), next };
   }
@@ -57,7 +57,7 @@ function base64(bytes: Uint8Array): Uint8Array {
 }
 
 /** The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not come back. */
-function control(page: Page, next: StreamPosition, cursor: number): string {
+function control(page: PageResult, next: StreamPosition, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
     streamNextOffset: formatOffset(next.seq, next.byte),
     ...(isEnd(page) ? { streamClosed: true } : { streamCursor: String(cursor) }),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { idleAfterMs, idlePollMs } from "../../../src/dashboard/intervals.ts";
+import { IDLE_AFTER_MS, IDLE_POLL_MS } from "../../../src/dashboard/intervals.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
 
@@ -11,7 +11,7 @@ test("a page that nobody uses asks once a minute, and says so until somebody com
   await page.clock.install();
   await page.goto(`${cluster.url}/#/cluster`);
   await page.waitForSelector("h1:text('Cluster main')");
-  await page.clock.fastForward(idleAfterMs);
+  await page.clock.fastForward(IDLE_AFTER_MS);
   const notice = page.getByText("once a minute");
   await notice.waitFor();
 
@@ -26,7 +26,7 @@ test("a page that nobody uses asks once a minute, and says so until somebody com
     await page.clock.runFor(2_000);
     await (await fetch(`${cluster.url}/v1/cluster`)).text();
   }
-  expect((await now()) - beganAt).toBeGreaterThan(idlePollMs);
+  expect((await now()) - beganAt).toBeGreaterThan(IDLE_POLL_MS);
 
   await page.mouse.move(10, 10);
   await notice.waitFor({ state: "detached" });

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { idleAfterMs, idlePollMs } from "../../../src/dashboard/intervals.ts";
+import { IDLE_AFTER_MS, IDLE_POLL_MS } from "../../../src/dashboard/intervals.ts";
 import { withCluster } from "../../../src/tools/local/cluster.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { useChromium } from "../chromium.ts";
@@ -53,12 +53,12 @@ test("dead letters that are left open are not listed again, until somebody comes
   await page.clock.install();
   await page.goto(`${cluster.url}/#/handlers/invoicing`);
   await page.getByText("Record 0 of sales/2").waitFor();
-  await page.clock.fastForward(idleAfterMs);
+  await page.clock.fastForward(IDLE_AFTER_MS);
   await page.getByText("once a minute").waitFor();
   let asked = 0;
   page.on("request", (request) => (asked += Number(request.url().includes("/dead-letters"))));
   const later = () =>
-    page.clock.fastForward(idlePollMs / 6).then(() => page.getByRole("article").innerText());
+    page.clock.fastForward(IDLE_POLL_MS / 6).then(() => page.getByRole("article").innerText());
   // The second round gives a request after the first one time to show.
   for (const open of ["3 open", "5 open"]) {
     await log("sales/2").append(zeros(2));

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { refusalNotice } from "../../../src/tools/strict/rules.ts";
+import { REFUSAL_NOTICE } from "../../../src/tools/strict/rules.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { Coverage, Trace } from "../../simulation/world/trace.ts";
 import {
@@ -62,7 +62,7 @@ export class Scene {
     for (const one of [...writers, ...liveReaders, ...faults]) this.say(() => JSON.stringify(one));
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
-      if (message.startsWith(refusalNotice)) this.faults.push(message);
+      if (message.startsWith(REFUSAL_NOTICE)) this.faults.push(message);
       const [, fault] = /says "(.+)": node \d+ replaces it/.exec(message) ?? [];
       if (fault !== undefined) this.coverage.count(`replaced by the cluster: ${fault}`);
       // The runtime starts again by itself.

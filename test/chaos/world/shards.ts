@@ -1,10 +1,10 @@
 import {
   firstSlotOf,
   hasSlot,
+  SHARDS_MAX,
   SLOTS,
   type Slots,
   shardIdAt,
-  shardsMax,
   slotOf,
 } from "../../../src/core/log/slot.ts";
 import { statusOf } from "../../cluster/requests.ts";
@@ -31,7 +31,7 @@ export const widestOf = (shards: readonly Shard[]): Shard =>
 
 /** A name for a log whose slot is just after `slot`. If a shard begins there, no split takes the log from it. */
 export function nameAfter(slot: number, prefix: string): string {
-  const slots = { from: slot, until: slot + SLOTS / shardsMax / 2 };
+  const slots = { from: slot, until: slot + SLOTS / SHARDS_MAX / 2 };
   for (let at = 0; ; at += 1) if (hasSlot(slots, slotOf(`${prefix}-${at}`))) return `${prefix}-${at}`;
 }
 

@@ -20,7 +20,7 @@ import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command, RestoreCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
 import { appendTo, begun, lastIndex, run } from "../../node/storage/fixture.ts";
@@ -175,5 +175,5 @@ test("state that a leader could not work with is refused", () => {
     withControl({ replay: { at: 1 } }),
     withStep({ kind: "letter", handler: "h", value: Uint8Array.of(0xc1) }),
   ])
-    expect(damaged).toThrow(Problem);
+    expect(damaged).toThrow(ProblemError);
 });

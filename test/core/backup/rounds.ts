@@ -1,5 +1,5 @@
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
-import { type ReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
+import { type BackupReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
 import { type RestorePoint, theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
@@ -52,7 +52,7 @@ export async function* inPieces(sections: readonly Uint8Array[], size = 1_000): 
 /** The steps that bring back all logs, or those that `select` chooses. */
 export async function stepsFrom(
   file: readonly Uint8Array[],
-  options: Partial<ReplayOptions> = {},
+  options: Partial<BackupReplayOptions> = {},
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
   const until: RestorePoint = options.until ?? theEnd;

@@ -1,6 +1,11 @@
 import { expect, it } from "vitest";
 import { frame } from "../../../src/core/backup/frames.ts";
-import { encodeSection, Position, type Section, sectionsOf } from "../../../src/core/backup/sections.ts";
+import {
+  BackupPosition,
+  encodeSection,
+  type Section,
+  sectionsOf,
+} from "../../../src/core/backup/sections.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -70,12 +75,12 @@ it.each([
 it("one that goes on from another is read after that one alone", async () => {
   const bytes = Buffer.concat([head, second, end]);
   expect((await read(bytes))[1]).toBe("other");
-  expect(await all(sectionsOf(inPieces([bytes]), new Position(null)))).toHaveLength(3);
+  expect(await all(sectionsOf(inPieces([bytes]), new BackupPosition(null)))).toHaveLength(3);
   const [, rows] = await all(sectionsOf(inPieces(sections)));
-  const earlier = new Position();
+  const earlier = new BackupPosition();
   const index = rows?.kind === "rows" ? rows.upTo : 0;
   await all(sectionsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
-  expect(await all(sectionsOf(inPieces([bytes]), new Position(earlier.shards)))).toHaveLength(3);
+  expect(await all(sectionsOf(inPieces([bytes]), new BackupPosition(earlier.shards)))).toHaveLength(3);
 });
 
 const headOf = (shard: string) => frame(pack(["timberline-backup", 1, shard, 1]));

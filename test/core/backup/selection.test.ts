@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type Contents, oneLog, type Selection } from "../../../src/core/backup/contents.ts";
-import type { ReplayOptions } from "../../../src/core/backup/replay.ts";
+import type { BackupReplayOptions } from "../../../src/core/backup/replay.ts";
 import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords } from "../../../src/core/log/records.ts";
@@ -34,7 +34,7 @@ function lived(): Storage {
 }
 
 async function restored(
-  options: Partial<ReplayOptions> = {},
+  options: Partial<BackupReplayOptions> = {},
   select?: (contents: Contents) => Selection,
 ): Promise<Storage> {
   const copy = begun(memoryStorage());
@@ -170,7 +170,7 @@ it("a restore up to a moment has the snapshot of that moment, and a copy of a fo
   run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
   run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
   const file = await backUp(new SmallArchive(storage));
-  const positionIn = async (...how: [Partial<ReplayOptions>, ((contents: Contents) => Selection)?]) => {
+  const positionIn = async (...how: [Partial<BackupReplayOptions>, ((contents: Contents) => Selection)?]) => {
     const copy = begun(memoryStorage());
     take(copy, await stepsFrom(file, ...how));
     const view = copy.view(everything);

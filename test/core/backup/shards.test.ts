@@ -9,7 +9,7 @@ import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { sectionsIn, shardsIn } from "../../../src/tools/cli/backup/sections-in.ts";
+import { sectionsIn, shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { Program } from "../../tools/cli/program.ts";
@@ -200,7 +200,7 @@ describe("a backup of several shards", () => {
     expect(sections).toHaveLength(12);
     for (let count = 1; count < sections.length; count += 1) {
       const cut = fileOf(Buffer.concat(sections.slice(0, count)));
-      await expect(shardsIn(cut)).rejects.toThrow("end is missing");
+      await expect(shardsInFile(cut)).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, [], cut);
       expect((await contentsOf(sectionsIn([cut]), theEnd)).logs).toEqual(logs);
@@ -215,9 +215,9 @@ describe("a backup of several shards", () => {
     const original = await lived(4);
     const monday = await backedUp(original);
     for (const name of [orphan, fork]) await done(original.appendRecords(name, { data: "tuesday" }));
-    const tuesday = await backedUp(original, await shardsIn(monday));
+    const tuesday = await backedUp(original, await shardsInFile(monday));
     await done(original.send("DELETE", `/v1/logs/${b}`));
-    const wednesday = await backedUp(original, await shardsIn(tuesday));
+    const wednesday = await backedUp(original, await shardsInFile(tuesday));
     expect(await seen(await restore(clusterWith(2), [monday, tuesday, wednesday]))).toEqual(
       await seen(original),
     );
@@ -226,7 +226,7 @@ describe("a backup of several shards", () => {
     original.nodes.clock += 1;
     const other = clusterWith(4);
     other.nodes.clock = original.nodes.clock;
-    await expect(backedUp(other, await shardsIn(monday))).rejects.toThrow("another backup");
+    await expect(backedUp(other, await shardsInFile(monday))).rejects.toThrow("another backup");
   });
 });
 

@@ -8,7 +8,7 @@ import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
-import { sectionsIn, shardsIn } from "../../../src/tools/cli/backup/sections-in.ts";
+import { sectionsIn, shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import type { Harness } from "../../worker/api/harness.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
@@ -131,7 +131,7 @@ describe("a backup", () => {
     for (const shard of ["main", "main", "main~8"]) {
       cluster.split(shard);
       for (const name of [middle, high, ofLow]) await done(cluster.api.appendRecords(name, { data: shard }));
-      files.push(await backedUp(cluster.api, await shardsIn(files.at(-1) ?? "")));
+      files.push(await backedUp(cluster.api, await shardsInFile(files.at(-1) ?? "")));
     }
     await expectWhole(cluster.api, files, ["main", "main~4", "main~8", "main~c"]);
   });
@@ -147,7 +147,7 @@ describe("a backup", () => {
     for (const id of [1, 2, 3]) cluster.fleet.host(`main~8/${id}`).setBack(900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
     const { logs } = await contentsOf(
-      sectionsIn([monday, await backedUp(api, await shardsIn(monday))]),
+      sectionsIn([monday, await backedUp(api, await shardsInFile(monday))]),
       theEnd,
     );
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { nextStep, positioned, type Source, secretOf } from "../../../src/core/handlers/plan.ts";
+import { type HandlerSource, nextStep, positioned, secretOf } from "../../../src/core/handlers/plan.ts";
 import { failedAgain } from "../../../src/core/handlers/results.ts";
 import { blankCursor, type Cursor } from "../../../src/core/handlers/state.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { context, control, cursorAt, incarnationWith, now } from "./context.ts";
 
-const stepOf = (cursor: Cursor, source: Partial<Source> = {}, at = now) =>
+const stepOf = (cursor: Cursor, source: Partial<HandlerSource> = {}, at = now) =>
   nextStep(cursor, { ...context, ...source }, at);
 
 it.each([

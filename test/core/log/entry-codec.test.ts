@@ -4,7 +4,7 @@ import { decodeLogEntry, encodeLogEntry, isMetadata } from "../../../src/core/lo
 import { CodecError, pack } from "../../../src/core/log/packed.ts";
 import { mapSettings, type Setting, type Settings } from "../../../src/core/log/settings.ts";
 import { type LogEntry, type LogState, toSeq } from "../../../src/core/log/types.ts";
-import { newestFormat } from "../../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { madeLog } from "../../node/storage/fixture.ts";
 
@@ -173,7 +173,7 @@ describe("a log entry", () => {
 
   it("of a later format is refused", () => {
     const bytes = encodeLogEntry(madeLog("a", 0, 1));
-    bytes[1] = newestFormat + 1;
+    bytes[1] = NEWEST_FORMAT + 1;
     expect(() => decodeLogEntry(bytes)).toThrow("is not known");
   });
 

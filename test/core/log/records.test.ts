@@ -13,13 +13,13 @@ import {
   decodeRecords,
   encodeRecords,
   joinBatches,
-  type LogRecord,
+  type RawRecord,
   recordBytes,
 } from "../../../src/core/log/records.ts";
 
 const text = fc.string({ unit: "grapheme" });
 
-const anyRecord: fc.Arbitrary<LogRecord> = fc.record({
+const anyRecord: fc.Arbitrary<RawRecord> = fc.record({
   format: fc.constantFrom("text", "json", "binary"),
   headers: fc.array(fc.tuple(text, text), { maxLength: 4 }),
   value: fc.uint8Array(),
@@ -27,7 +27,7 @@ const anyRecord: fc.Arbitrary<LogRecord> = fc.record({
 
 describe("records", () => {
   it("that a reader skips cost it no decoding of their headers", () => {
-    const record = (name: string): LogRecord => ({
+    const record = (name: string): RawRecord => ({
       format: "text",
       headers: [[name, ""]],
       value: Uint8Array.of(1),
@@ -76,7 +76,7 @@ describe("records", () => {
   });
 
   it("count their value, and their headers in UTF-8", () => {
-    const record: LogRecord = {
+    const record: RawRecord = {
       format: "text",
       headers: [
         ["é", "ab"],

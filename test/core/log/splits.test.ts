@@ -6,7 +6,7 @@ import {
   encodeStep,
   isStep,
   NEVER,
-  type Step,
+  type SplitStep,
   splitsIn,
   stepKey,
 } from "../../../src/core/log/splits.ts";
@@ -26,7 +26,7 @@ const none = {
   cancelled: NEVER,
 };
 
-function stepAt(index: number, at: number, step: Step, value = encodeStep()): MetadataEntry {
+function stepAt(index: number, at: number, step: SplitStep, value = encodeStep()): MetadataEntry {
   return { key: stepKey(at, step), value, version: toIndex(index), timestamp: 100 * index };
 }
 

@@ -4,7 +4,7 @@ import {
   encodeConfiguration,
   initialConfiguration,
 } from "../../../src/core/raft/configuration.ts";
-import { firstFormat, newestFormat } from "../../../src/core/raft/format.ts";
+import { FIRST_FORMAT, NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { type NodeId, noSnapshot, toIndex } from "../../../src/core/raft/types.ts";
 import { Cluster, defaults } from "./harness/cluster.ts";
@@ -25,7 +25,7 @@ function led(old: readonly NodeId[], size = 3, voters = size) {
     leader.wake();
     cluster.deliver(...cluster.take("AppendEntries"));
     for (const answer of cluster.take("AppendEntriesAccepted"))
-      cluster.deliver(old.includes(answer.from) ? { ...answer, format: firstFormat } : answer);
+      cluster.deliver(old.includes(answer.from) ? { ...answer, format: FIRST_FORMAT } : answer);
   };
   hear();
   return { cluster, leader, hear };
@@ -37,22 +37,22 @@ const formatsOf = ({ log }: TestNode): readonly (number | string)[] =>
 describe("an entry of a newer format", () => {
   test("comes right after the configuration that allows it, and later ones need no other", () => {
     const { leader } = led([]);
-    expect(leader.proposeIn(newestFormat, "a", "b")).toEqual([
+    expect(leader.proposeIn(NEWEST_FORMAT, "a", "b")).toEqual([
       { index: 3, term: 1 },
       { index: 4, term: 1 },
     ]);
-    expect(formatsOf(leader)).toEqual(["noop", newestFormat, "command", "command"]);
+    expect(formatsOf(leader)).toEqual(["noop", NEWEST_FORMAT, "command", "command"]);
   });
 
   test("is refused, and nothing is written, while a member knows only the first format", () => {
     const old = [3];
     const { leader, hear } = led(old);
-    expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toEqual(refused);
     expect(leader.propose("b")).toEqual([{ index: 2, term: 1 }]);
     expect(formatsOf(leader)).toEqual(["noop", "command"]);
     old.pop();
     hear();
-    expect(leader.proposeIn(newestFormat, "a")).toEqual([{ index: 4, term: 1 }]);
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toEqual([{ index: 4, term: 1 }]);
   });
 
   test("is refused while a member is silent, because nobody knows what it runs", () => {
@@ -60,7 +60,7 @@ describe("an entry of a newer format", () => {
     cluster.partition([1, 2], [3]);
     const leader = cluster.elect(1);
     cluster.heartbeat();
-    expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toEqual(refused);
   });
 
   test("is refused while a learner knows only the first format", () => {
@@ -68,34 +68,34 @@ describe("an entry of a newer format", () => {
     leader.change({ add: [4] });
     hear();
     expect(leader.state.configuration.learners).toEqual([4]);
-    expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toEqual(refused);
   });
 
   test("is refused while a change of the members is not committed, and taken after it", () => {
     const { cluster, leader } = led([]);
     leader.change({ remove: [3] });
-    expect(leader.proposeIn(newestFormat, "a")).toEqual(refused);
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toEqual(refused);
     cluster.run();
     cluster.heartbeat();
-    expect(leader.proposeIn(newestFormat, "a")).toHaveLength(1);
-    expect(leader.state.configuration).toMatchObject({ voters: [1, 2], outgoing: [], format: newestFormat });
+    expect(leader.proposeIn(NEWEST_FORMAT, "a")).toHaveLength(1);
+    expect(leader.state.configuration).toMatchObject({ voters: [1, 2], outgoing: [], format: NEWEST_FORMAT });
   });
 
   test("stays allowed when the members change, and under the next leader", () => {
     const { cluster, leader } = led([]);
-    leader.proposeIn(newestFormat, "a");
+    leader.proposeIn(NEWEST_FORMAT, "a");
     cluster.run();
     leader.change({ remove: [3] });
     cluster.run();
     cluster.heartbeat();
     const next = cluster.elect(2);
-    expect(next.state.configuration).toMatchObject({ voters: [1, 2], format: newestFormat });
-    expect(next.proposeIn(newestFormat, "b")).toEqual([{ index: next.state.lastIndex, term: 2 }]);
+    expect(next.state.configuration).toMatchObject({ voters: [1, 2], format: NEWEST_FORMAT });
+    expect(next.proposeIn(NEWEST_FORMAT, "b")).toEqual([{ index: next.state.lastIndex, term: 2 }]);
   });
 });
 
 describe("a node whose cluster uses a format that it does not know", () => {
-  const configuration = { ...initialConfiguration(["weur", "weur", "weur"]), format: newestFormat + 1 };
+  const configuration = { ...initialConfiguration(["weur", "weur", "weur"]), format: NEWEST_FORMAT + 1 };
   const entry = createEntry(toIndex(1), 1, "configuration", encodeConfiguration(configuration));
   const clear = /deploy a newer version/;
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { firstFormat } from "../../../src/core/raft/format.ts";
+import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
 import { acceptedUpTo, createProgress, type Progress, probeFrom } from "../../../src/core/raft/progress.ts";
 import { beginSnapshot, toldOfSnapshot } from "../../../src/core/raft/snapshot.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -35,7 +35,7 @@ test("an unknown peer is probed at once", () => {
     asleepRound: 0,
     hasReaders: false,
     storageBytes: 0,
-    format: firstFormat,
+    format: FIRST_FORMAT,
     ackedAt: 500,
     answeredAt: Number.NEGATIVE_INFINITY,
     heardAt: 500,

@@ -1,4 +1,4 @@
-import { pingText, pongText } from "../../../src/protocol/sessions/messages.ts";
+import { PING_TEXT, PONG_TEXT } from "../../../src/protocol/sessions/messages.ts";
 import type { NodeSocket } from "../../../src/worker/api/logs/follow.ts";
 
 /** The Worker's end of a socket to a node; the test is the node. */
@@ -13,8 +13,8 @@ export class FakeSocket extends EventTarget implements NodeSocket {
   accept(): void {}
 
   send(message: string | ArrayBuffer | ArrayBufferView): void {
-    if (message !== pingText) this.sent.push(JSON.parse(String(message)));
-    else if (!this.hangs) this.dispatchEvent(new MessageEvent("message", { data: pongText }));
+    if (message !== PING_TEXT) this.sent.push(JSON.parse(String(message)));
+    else if (!this.hangs) this.dispatchEvent(new MessageEvent("message", { data: PONG_TEXT }));
   }
 
   close(code = 1005): void {

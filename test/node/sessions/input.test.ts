@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
 
 const record = fc.constantFrom(
@@ -40,7 +40,7 @@ function outcome(text: string): unknown {
   try {
     return { ...conditions, batch: batch() };
   } catch (error) {
-    if (!(error instanceof Problem)) throw error;
+    if (!(error instanceof ProblemError)) throw error;
     return { ...conditions, kind: error.kind, message: error.message };
   }
 }

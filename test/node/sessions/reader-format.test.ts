@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { messageFormat } from "../../../src/protocol/sessions/messages.ts";
-import type { Page } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
 import { appendTo } from "../storage/fixture.ts";
 
-function pageOf(count: number): Page {
+function pageOf(count: number): PageResult {
   const leader = new Leader([1]);
   leader.host.flush();
   leader.run({ kind: "command", command: createCommand("a") });

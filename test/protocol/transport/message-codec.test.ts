@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { CodecError, pack, unpack } from "../../../src/core/log/packed.ts";
-import { firstFormat } from "../../../src/core/raft/format.ts";
+import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
 import { createEntry, type Message } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/message-codec.ts";
@@ -8,7 +8,7 @@ import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/
 const accepted: Message = {
   type: "AppendEntriesAccepted",
   ...{ from: 2, to: 1, term: 3, round: 4, matchIndex: toIndex(5) },
-  ...{ asleep: false, hasReaders: true, storageBytes: 9_900_000_000, format: firstFormat + 1 },
+  ...{ asleep: false, hasReaders: true, storageBytes: 9_900_000_000, format: FIRST_FORMAT + 1 },
 };
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {
@@ -40,7 +40,7 @@ test.each<[message: Message, packed: readonly unknown[]]>([
     },
     [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1],
   ],
-  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, firstFormat + 1]],
+  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1]],
   [
     {
       type: "AppendEntriesRejected",

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CodecError, pack } from "../../../src/core/log/packed.ts";
-import { decodeRecords, encodeRecords, type LogRecord } from "../../../src/core/log/records.ts";
+import { decodeRecords, encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
 import { createCommand, plainState } from "../../../src/core/log/state.ts";
 import { type StoredBatch, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -11,7 +11,7 @@ import {
   encodeCall,
   encodeReply,
 } from "../../../src/protocol/transport/request-codec.ts";
-import type { Answer, Page, Request } from "../../../src/protocol/transport/requests.ts";
+import type { Answer, PageResult, Request } from "../../../src/protocol/transport/requests.ts";
 
 const request = { kind: "read-index" } as const;
 const answer: Answer = { kind: "read-index", index: toIndex(7) };
@@ -113,17 +113,17 @@ describe("a page in a reply", () => {
   const query = { kind: "page", name: "a", from: { at: "earliest" }, until: null, ...limits } as const;
   const asked = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
 
-  function pageOf(batches: readonly StoredBatch[], from: number, next: number): Page {
+  function pageOf(batches: readonly StoredBatch[], from: number, next: number): PageResult {
     const ends = { from: toSeq(from), next: toSeq(next), tail: toSeq(5_000), earliest: toSeq(0) };
     const state = plainState(toSeq(0), 1);
     return { kind: "page", log: toIndex(1), ...ends, complete: false, batches, state, timestamp: 1 };
   }
 
-  const sent = (result: Page): Uint8Array =>
+  const sent = (result: PageResult): Uint8Array =>
     encodeReply({ answer: { kind: "result", result, index: toIndex(7) }, members: null, arrivedAt: 5 });
 
   /** The page as a reader sees it. */
-  function seen({ batches, ...page }: Page) {
+  function seen({ batches, ...page }: PageResult) {
     const all = batches.flatMap(({ start, count, timestamp, records }) =>
       decodeRecords(records)
         .slice(0, count)
@@ -133,7 +133,7 @@ describe("a page in a reply", () => {
   }
 
   test("has the same records when it arrives, wherever it begins and ends in its batches", () => {
-    const record: fc.Arbitrary<LogRecord> = fc.record({
+    const record: fc.Arbitrary<RawRecord> = fc.record({
       format: fc.constantFrom("text", "json", "binary"),
       headers: fc.array(fc.tuple(fc.string(), fc.string()), { maxLength: 1 }),
       value: fc.uint8Array(),

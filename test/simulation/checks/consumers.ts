@@ -1,5 +1,5 @@
 import { consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
-import type { Consumer, Lease } from "../../../src/core/log/outcome.ts";
+import type { ConsumerOffset, Lease } from "../../../src/core/log/outcome.ts";
 import { require } from "./finding.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
@@ -9,14 +9,14 @@ export interface ConsumerWrite {
   readonly holder: string | null;
   /** Only the holder of a lease may write so. */
   readonly isMoveUnderLease: boolean;
-  readonly written: Consumer;
+  readonly written: ConsumerOffset;
 }
 
 /** What a node showed of a consumer as of an index; null: there was none. */
 export interface ConsumerSighting {
   readonly consumer: string;
   readonly index: number;
-  readonly seen: Consumer | null;
+  readonly seen: ConsumerOffset | null;
 }
 
 /**
@@ -78,10 +78,11 @@ function leaseBefore(incarnation: ReplayedIncarnation, key: string, index: numbe
   return leftMs > 0 && leftMs <= (lease?.ms ?? 0) * 1.1 ? lease : null;
 }
 
-function consumerAt(incarnation: ReplayedIncarnation, key: string, index: number): Consumer | null {
+function consumerAt(incarnation: ReplayedIncarnation, key: string, index: number): ConsumerOffset | null {
   const metadata = incarnation.metadata(key, index);
   if (metadata === null || metadata.value === null) return null;
   return { ...decodeConsumer(metadata.value), version: metadata.index };
 }
 
-const isSame = (a: Consumer | null, b: Consumer | null): boolean => JSON.stringify(a) === JSON.stringify(b);
+const isSame = (a: ConsumerOffset | null, b: ConsumerOffset | null): boolean =>
+  JSON.stringify(a) === JSON.stringify(b);

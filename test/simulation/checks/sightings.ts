@@ -1,4 +1,4 @@
-import type { Page, PageStart, QueryResult } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult, PageStart, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import { recordsIn } from "../clients/payload.ts";
 import { Finding } from "./finding.ts";
 import type { Replay } from "./replay.ts";
@@ -33,7 +33,7 @@ export function checkSighting(replay: Replay, { name, from, index, result }: Sig
 }
 
 function problemOf(
-  page: Page,
+  page: PageResult,
   start: PageStart,
   incarnation: ReplayedIncarnation,
   index: number,

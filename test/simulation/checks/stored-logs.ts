@@ -2,7 +2,7 @@ import type { Index } from "../../../src/core/raft/types.ts";
 import { BlockCache } from "../../../src/node/archive/block-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import type { Page, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
 import type { Replay } from "./replay.ts";
@@ -32,7 +32,7 @@ function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Ind
 }
 
 /** All records that a log still has. */
-export function pageOf(name: string, storage: Storage, upTo: Index, find: Find): Page {
+export function pageOf(name: string, storage: Storage, upTo: Index, find: Find): PageResult {
   const query = {
     kind: "page",
     name,

@@ -4,7 +4,7 @@ import {
   type Identity,
   isJoint,
 } from "../../../src/core/raft/configuration.ts";
-import type { MembersChange } from "../../../src/core/raft/membership.ts";
+import type { ConfigurationChange } from "../../../src/core/raft/membership.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { require } from "../checks/finding.ts";
@@ -28,7 +28,7 @@ export class Changer extends Client {
     else this.#ask(change);
   }
 
-  #ask(change: MembersChange): void {
+  #ask(change: ConfigurationChange): void {
     this.ask({ kind: "members", change }, (answer) => {
       if (answer !== null) {
         const right = ["members", "members-refused", "failure"].includes(answer.kind);
@@ -42,7 +42,7 @@ export class Changer extends Client {
   }
 
   /** Null if no change is possible now. No node is added if its configuration may be truncated again. */
-  #drawChange(status: Status): MembersChange | null {
+  #drawChange(status: Status): ConfigurationChange | null {
     const { random } = this.ground.world;
     const { configuration, configurationIndex, commitIndex } = status;
     const expectedIndex = random.chance(0.7) ? configurationIndex : null;
@@ -55,7 +55,7 @@ export class Changer extends Client {
     return add.length + remove.length === 0 ? null : { add, remove, expectedIndex };
   }
 
-  #drawNew({ voters, nextId }: Configuration): MembersChange["add"] {
+  #drawNew({ voters, nextId }: Configuration): ConfigurationChange["add"] {
     const room = Math.min(votersMax - voters.length + 1, idMax - nextId + 1, 2);
     const count = room > 0 ? this.ground.world.random.below(room + 1) : 0;
     return Array.from({ length: count }, (_, i) => ({ id: nextId + i, region: "weur" }));

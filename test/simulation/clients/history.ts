@@ -1,4 +1,4 @@
-import type { Appended } from "../../../src/core/log/outcome.ts";
+import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import type { ConsumerSighting, ConsumerWrite } from "../checks/consumers.ts";
 import type { AppendOperation, Observation } from "../checks/linearizability.ts";
@@ -17,7 +17,7 @@ export interface LogHistory {
   /** Raft indexes at which the log had a tail, by answers; null: there was no such log. */
   readonly tails: { readonly index: number; readonly tail: number | null }[];
   /** Answers that name the Raft entry of an append. */
-  readonly acknowledgements: { readonly record: number; readonly appended: Appended }[];
+  readonly acknowledgements: { readonly record: number; readonly appended: AppendOutcome }[];
   /** What nodes showed of it. Each is judged by its index alone. */
   readonly sightings: Sighting[];
   /** Acknowledged writes of its consumers. */
@@ -95,7 +95,7 @@ export class Histories {
     return open;
   }
 
-  acknowledge(log: LogHistory, append: OpenAppend, appended: Appended): void {
+  acknowledge(log: LogHistory, append: OpenAppend, appended: AppendOutcome): void {
     log.acknowledgements.push({ record: append.records[0] as number, appended });
     log.knownTail = Math.max(log.knownTail, appended.end);
     this.acknowledgedIndex = Math.max(this.acknowledgedIndex, appended.index);

@@ -1,5 +1,5 @@
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../../src/core/log/metadata.ts";
-import type { Consumer } from "../../../src/core/log/outcome.ts";
+import type { ConsumerOffset } from "../../../src/core/log/outcome.ts";
 import type { ConsumerCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
@@ -21,7 +21,7 @@ export class LeaseHolder extends Client {
   readonly #id: number;
   #names = 0;
   /** As it last saw it. */
-  #known: Consumer | null = null;
+  #known: ConsumerOffset | null = null;
   /** Whether it has the lease, as far as it knows. */
   #holds = false;
 
@@ -104,7 +104,7 @@ export class LeaseHolder extends Client {
     return true;
   }
 
-  #wrote({ holder, position, leaseMs }: Change, written: Consumer): void {
+  #wrote({ holder, position, leaseMs }: Change, written: ConsumerOffset): void {
     const { version: index } = written;
     const isMoveUnderLease = holder !== null && position !== null && leaseMs === null;
     this.#log.consumerWrites.push({ consumer, holder, isMoveUnderLease, written });

@@ -1,4 +1,4 @@
-import type { Appended, Refusal } from "../../../src/core/log/outcome.ts";
+import type { AppendOutcome, Refusal } from "../../../src/core/log/outcome.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
 import type { AppendCommand } from "../../../src/core/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
@@ -89,7 +89,7 @@ export class Producer extends Client {
     else if (outcome.kind === "failure" && isDefinite(outcome)) delivery.uncertain -= 1;
   }
 
-  #appended(delivery: Delivery, appended: Appended): void {
+  #appended(delivery: Delivery, appended: AppendOutcome): void {
     const { append } = delivery;
     const same = append.start === null || append.start === appended.start;
     const whole = appended.end === appended.start + append.records.length;

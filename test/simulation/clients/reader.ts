@@ -1,8 +1,8 @@
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type {
   Answer,
-  Page,
   PageQuery,
+  PageResult,
   Query,
   QueryAnswer,
   QueryRequest,
@@ -126,7 +126,7 @@ export class Reader extends Client {
   }
 
   /** The page's records, if it is what was asked for. */
-  #readPage(query: PageQuery, page: Page): number[] {
+  #readPage(query: PageQuery, page: PageResult): number[] {
     const { from, next, tail, complete, batches } = page;
     const records = recordsIn(batches, from, next);
     // A page that was waited for begins where the tail was when the wait began.

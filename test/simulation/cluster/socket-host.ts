@@ -1,6 +1,6 @@
 import type { Node } from "../../../src/node/node.ts";
 import { Sockets } from "../../../src/node/sessions/sockets.ts";
-import { pingText, pongText } from "../../../src/protocol/sessions/messages.ts";
+import { PING_TEXT, PONG_TEXT } from "../../../src/protocol/sessions/messages.ts";
 import type { Machine } from "../splits/machine.ts";
 import type { SplitWorld } from "../splits/world.ts";
 import { type Frame, type SimulatedSocket, socketIn } from "./socket.ts";
@@ -61,7 +61,7 @@ export class SocketHost {
     const ofRuntime = socket as unknown as WebSocket;
     if (outbound === undefined) return;
     // The runtime answers pings without the object.
-    if (frame === pingText) outbound(pongText);
+    if (frame === PING_TEXT) outbound(PONG_TEXT);
     else if (frame !== null) this.#machine.step(() => this.#sockets?.message(ofRuntime, String(frame)));
     else {
       this.#outbound.delete(socket);

@@ -118,7 +118,7 @@ export const logMutants: readonly Mutant[] = [
     name: "a read that left no entry does not prolong a log's time",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/core/log/state.ts",
-    original: "now - timestamp >= ttlS * 1_000 * (1 + renewalShare);",
+    original: "now - timestamp >= ttlS * 1_000 * (1 + RENEWAL_SHARE);",
     fault: "now - timestamp >= ttlS * 1_000;",
   },
   {
@@ -201,7 +201,7 @@ export const logMutants: readonly Mutant[] = [
     name: "a lease that a wrong clock made longer is believed",
     suits: (plan) => isLively(plan) && plan.clients.leaseHolders > 0,
     file: "src/core/log/metadata.ts",
-    original: "now < until && until - now <= ms * clockTolerance;",
+    original: "now < until && until - now <= ms * CLOCK_TOLERANCE;",
     fault: "now < until && ms > 0;",
   },
   {

@@ -94,7 +94,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a refusal does not confirm leadership",
     file: "src/node/requests/serve-command.ts",
-    original: "confirm(deps, lastIndex, pending, () => pending.answer(answer));",
+    original: "confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },
   {
@@ -263,8 +263,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a silent member keeps the cluster awake",
     file: "src/core/raft/sleep.ts",
-    original: "const absentAfterTimeouts = 5;",
-    fault: "const absentAfterTimeouts = 1e9;",
+    original: "const ABSENT_AFTER_TIMEOUTS = 5;",
+    fault: "const ABSENT_AFTER_TIMEOUTS = 1e9;",
   },
   {
     name: "a follower that needs its leader sleeps on",

@@ -1,7 +1,7 @@
-import type { Appended } from "../../../src/core/log/outcome.ts";
+import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Batch, Command } from "../../../src/core/log/types.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { newest, notOlderThan } from "../../../src/routing/context.ts";
 import { require } from "../checks/finding.ts";
 import type { Histories, LogHistory, OpenAppend } from "../clients/history.ts";
@@ -100,7 +100,7 @@ class Producer extends Client {
       this.#last.set(log.name, batch);
     }
     const outcome = await this.isolate.command(batch.command);
-    if (outcome instanceof Problem) return;
+    if (outcome instanceof ProblemError) return;
     const isSame = outcome.kind === "appended" && (batch.append.start ?? outcome.start) === outcome.start;
     this.expect(log, isSame, "exactly once", outcome);
     if (outcome.kind !== "appended") return;
@@ -112,7 +112,7 @@ class Producer extends Client {
 
 /** Appends without a producer, and reads its own writes at any replica. */
 class Appender extends Client {
-  readonly #own = new Map<string, Appended>();
+  readonly #own = new Map<string, AppendOutcome>();
   #minIndex = 0;
 
   protected async act(): Promise<void> {
@@ -125,7 +125,7 @@ class Appender extends Client {
       { kind: "describe", name: log.name },
       notOlderThan(this.#minIndex),
     );
-    if (answer instanceof Problem) return;
+    if (answer instanceof ProblemError) return;
     const { result } = answer;
     this.expect(log, result.kind === "description" && result.tail >= own.end, "own writes", answer);
   }
@@ -135,7 +135,7 @@ class Appender extends Client {
     const drawn = this.draw();
     const append = histories.invoke(log, drawn.numbers, null);
     const outcome = await this.isolate.command(appendCommand(log.name, drawn));
-    if (outcome instanceof Problem) {
+    if (outcome instanceof ProblemError) {
       if (outcome.kind !== "outcome-unknown") histories.fail(append);
       return;
     }
@@ -163,7 +163,7 @@ class Reader extends Client {
     const { histories } = this.ground;
     const invoked = histories.tick();
     const answer = await this.isolate.query(pageQuery(log.name, { at: "last", count: 5 }));
-    if (answer instanceof Problem) return;
+    if (answer instanceof ProblemError) return;
     this.expect(log, answer.result.kind === "page", "names are found", answer);
     if (answer.result.kind !== "page") return;
     const { batches, from, next, tail } = answer.result;
@@ -181,7 +181,7 @@ class Reader extends Client {
   async #list(): Promise<void> {
     const due = this.ground.histories.all().filter(({ isThere }) => isThere);
     const names = await this.isolate.list();
-    if (names instanceof Problem) return;
+    if (names instanceof ProblemError) return;
     for (const log of due) this.expect(log, names.includes(log.name), "lists are whole", names);
   }
 }
@@ -213,7 +213,7 @@ class Churner extends Client {
   async #send(command: Command): Promise<void> {
     const outcome = await this.isolate.command(command);
     const { coverage } = this.ground.world;
-    if (outcome instanceof Problem) return;
+    if (outcome instanceof ProblemError) return;
     coverage.count(
       `client: ${outcome.kind === "refused" ? `refused, ${outcome.refusal.reason}` : outcome.kind}`,
     );

@@ -2,7 +2,7 @@ import { hasSlot } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { isMember, membersOf } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Found } from "../../../src/routing/shards.ts";
 import { require } from "../checks/finding.ts";
@@ -73,7 +73,7 @@ export class Finale {
 
   async #unserved(): Promise<string | null> {
     const names = await this.#isolate.list();
-    return names instanceof Problem ? `the list fails with ${names.kind}` : null;
+    return names instanceof ProblemError ? `the list fails with ${names.kind}` : null;
   }
 
   /** Reads every log whole, also from the archive. The oracle compares each page with its ledger. */
@@ -83,17 +83,18 @@ export class Finale {
     const names = [...new Set(oracle.ledgers.flatMap((ledger) => ledger.names))];
     for (const name of names) {
       for (let seq: number | null = 0; seq !== null; ) {
-        const answer: Found<PageQuery> | Problem = await this.#isolate.query(
+        const answer: Found<PageQuery> | ProblemError = await this.#isolate.query(
           pageQuery(name, { at: "seq", seq }),
         );
-        if (answer instanceof Problem) return `the read of ${name} fails with ${answer.kind}`;
+        if (answer instanceof ProblemError) return `the read of ${name} fails with ${answer.kind}`;
         const page: QueryResult = answer.result;
         seq = page.kind === "page" && !page.complete ? page.next : null;
       }
     }
     for (const { name } of histories.all()) {
       const outcome = await this.#isolate.command(createCommand(name));
-      if (outcome instanceof Problem && outcome.kind !== "storage-full") return `${name}: ${outcome.kind}`;
+      if (outcome instanceof ProblemError && outcome.kind !== "storage-full")
+        return `${name}: ${outcome.kind}`;
     }
     return null;
   }

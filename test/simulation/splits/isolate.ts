@@ -1,6 +1,6 @@
 import type { OutcomeOf } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { locations } from "../../../src/protocol/platform/regions.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
@@ -48,23 +48,23 @@ export class Isolate {
     });
   }
 
-  command<C extends Command>(command: C): Promise<OutcomeOf<C> | Problem> {
+  command<C extends Command>(command: C): Promise<OutcomeOf<C> | ProblemError> {
     return this.#attempt(({ api, call, shard }) => api.shards.command(call, shard, command));
   }
 
-  query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | Problem> {
+  query<Q extends LogQuery>(query: Q, fresh: Freshness = newest): Promise<Found<Q> | ProblemError> {
     return this.#attempt((ctx) => ask(ctx, query, fresh), "waitMs" in query ? query.waitMs : 0);
   }
 
   /** The names of the logs of all shards. */
-  list(): Promise<readonly string[] | Problem> {
+  list(): Promise<readonly string[] | ProblemError> {
     return this.#attempt(async (ctx) => {
       const answers = await inEachShard(ctx, (shard) => askShard(shard, listQuery, newest));
       return answers.flatMap(({ result }) => result.names);
     });
   }
 
-  async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | Problem> {
+  async #attempt<T>(work: (ctx: RequestContext) => Promise<T>, waitMs = 0): Promise<T | ProblemError> {
     const { scheduler, random, plan, coverage, timeoutMs, healed } = this.#world;
     const call: Call = {
       env: { TIMBERLINE_ELECTION_TIMEOUT_MS: String(5 * plan.options.pingMs) } as Call["env"],
@@ -79,10 +79,10 @@ export class Isolate {
       return await work({ api: this.#api, call, shard: shardOf("main", plan.regions, plan.shards) });
     } catch (error) {
       if (error instanceof Finding) throw error;
-      if (!(error instanceof Problem) || !usual.includes(error.kind))
+      if (!(error instanceof ProblemError) || !usual.includes(error.kind))
         throw new Finding(
           "routing",
-          `a client got ${error instanceof Problem ? error.kind : (error as Error).stack}`,
+          `a client got ${error instanceof ProblemError ? error.kind : (error as Error).stack}`,
         );
       coverage.count(`client: ${error.kind}`);
       return error;

@@ -2,7 +2,7 @@ import { batchOf } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
 import { hasSlot, type Slots, slotOfLog } from "../../../src/core/log/slot.ts";
-import { type Step, stepKey } from "../../../src/core/log/splits.ts";
+import { type SplitStep, stepKey } from "../../../src/core/log/splits.ts";
 import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
@@ -88,7 +88,7 @@ export class Ledger {
   }
 
   /** The index of a step of the split at a slot; null: there is none up to `index`. */
-  step(at: number, step: Step, index = this.last): number | null {
+  step(at: number, step: SplitStep, index = this.last): number | null {
     return this.version(SHARDS_LOG, index)?.metadata.get(stepKey(at, step))?.version ?? null;
   }
 

@@ -1,6 +1,6 @@
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
-import { firstSlotsOf, hasSlot, shardNameAt, shardsMax, slotOf } from "../../../src/core/log/slot.ts";
+import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
 import { stepKey } from "../../../src/core/log/splits.ts";
 import type { LogEntry } from "../../../src/core/log/types.ts";
 import { type Identity, initialConfiguration, isMember } from "../../../src/core/raft/configuration.ts";
@@ -52,7 +52,7 @@ export class Oracle {
   history(name: string): readonly Version[] {
     let slot = slotOf(name);
     for (let hops = 0; ; hops += 1) {
-      require(hops <= shardsMax, "names are found", () => `the pointers of ${name} lead in a circle`);
+      require(hops <= SHARDS_MAX, "names are found", () => `the pointers of ${name} lead in a circle`);
       const ledger = this.#owner(slot);
       const next = ledger.pointer(name);
       if (next === null) return ledger.history(name);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
 import type { ProducerTuple } from "../../../src/core/log/types.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { encodeBatch } from "../clients/payload.ts";
 import type { Isolate } from "./isolate.ts";
 import { inRegions, type Regions, regions } from "./regions.ts";
@@ -38,7 +38,7 @@ class Client {
     let longestMs = 0;
     for (const end = this.#served + count; this.#served < end; this.#served += 1) {
       const since = scheduler.now;
-      for (let answer = await this.#send(); answer instanceof Problem; answer = await this.#send())
+      for (let answer = await this.#send(); answer instanceof ProblemError; answer = await this.#send())
         expect(this.problems.push(answer.kind)).toBeLessThan(20);
       longestMs = Math.max(longestMs, scheduler.now - since);
     }

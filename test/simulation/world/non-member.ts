@@ -1,4 +1,4 @@
-import { newestFormat } from "../../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
@@ -45,7 +45,7 @@ function drawMessage(random: Random, { identity, currentTerm, commitIndex, lastI
   const last = { lastIndex: toIndex(lastIndex + 9), lastTerm: envelope.term };
   const prev = { prevIndex: toIndex(commitIndex), prevTerm: 0, commitIndex: toIndex(lastIndex) };
   const round = random.below(100);
-  const storage = { storageBytes: 0, format: newestFormat };
+  const storage = { storageBytes: 0, format: NEWEST_FORMAT };
   const said = { round, matchIndex: toIndex(lastIndex), asleep: true, hasReaders: true, ...storage };
   return random.pick<Message>([
     { ...question, type: "PreVote", ...last },

@@ -1,10 +1,10 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { RECORD_BYTES_MAX } from "../../../src/core/log/limits.ts";
-import { type InputFormat, recordsOf } from "../../../src/tools/cli/files/records.ts";
+import { type InputFormat, inputRecords } from "../../../src/tools/cli/files/records.ts";
 
 const read = async (text: string, format: InputFormat) =>
-  (await Readable.from(recordsOf(Readable.from([Buffer.from(text)]), format)).toArray()).flat();
+  (await Readable.from(inputRecords(Readable.from([Buffer.from(text)]), format)).toArray()).flat();
 
 test.each(["json", "records"] as const)(
   "%s ignores a byte order mark, also of joined files",

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { WebSocket } from "undici";
 import { expect, test } from "vitest";
-import { regionHeader } from "../../../src/tools/distance/protocol.ts";
+import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { untilServed } from "../../../src/tools/local/requests.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
@@ -9,7 +9,7 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
 
 /** No node is in eeur. The nearest one is in weur. */
-const headers = { [regionHeader]: "eeur" };
+const headers = { [REGION_HEADER]: "eeur" };
 
 async function unreachable(): Promise<readonly string[]> {
   type Status = { readonly members: readonly { readonly region: string; readonly state: string }[] };

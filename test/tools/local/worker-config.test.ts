@@ -1,11 +1,11 @@
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { compatibilityDate } from "../../../src/tools/local/manifest.ts";
+import { COMPATIBILITY_DATE } from "../../../src/tools/local/manifest.ts";
 
 const deployed = readFileSync(new URL("../../../wrangler.toml", import.meta.url), "utf8");
 
 test("a local cluster has the compatibility date of wrangler.toml", () => {
-  expect(deployed).toContain(`\ncompatibility_date = "${compatibilityDate}"\n`);
+  expect(deployed).toContain(`\ncompatibility_date = "${COMPATIBILITY_DATE}"\n`);
 });
 
 /** All configurations that bind the nodes: whole files, and the code blocks of the docs. */

@@ -4,7 +4,7 @@ import { Timberline } from "../../../src/client/index.ts";
 import { healthOf } from "../../../src/client/wording/health.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { crashNode, untilServed } from "../../../src/tools/local/requests.ts";
-import type { Usage } from "../../../src/tools/strict/rules.ts";
+import type { BilledUsage } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { appendText, createLog, send } from "../../cluster/requests.ts";
 
@@ -23,7 +23,7 @@ async function evict(): Promise<void> {
 }
 
 /** The usage, once no object has been billed for any time between two looks. */
-function usageAtRest(): Promise<Usage> {
+function usageAtRest(): Promise<BilledUsage> {
   let before = -1;
   return vi.waitFor(async () => {
     const usage = await cluster.platform.usage();

@@ -8,7 +8,7 @@ import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { Platform } from "../../../src/tools/local/requests.ts";
 import { startRuntime } from "../../../src/tools/local/runtime.ts";
-import { failures, refusalNotice, refusals } from "../../../src/tools/strict/rules.ts";
+import { failures, REFUSAL_NOTICE, refusals } from "../../../src/tools/strict/rules.ts";
 
 const data = mkdtempSync(join(tmpdir(), "timberline-strict-"));
 const logged: string[] = [];
@@ -68,7 +68,7 @@ describe("calls", () => {
     expect(await ask(...through(14), "a", ...one)).toBe(1);
     expect(await ask(...through(15), "a", ...one)).toBe(refusals.depth);
     expect(await platform.usage()).toMatchObject({ depth: 15, refused: { depth: 1 } });
-    await expect.poll(() => logged).toContain(`${refusalNotice} ${refusals.depth}`);
+    await expect.poll(() => logged).toContain(`${REFUSAL_NOTICE} ${refusals.depth}`);
   });
 
   test("a call has the depth of the latest event, not of its cause", async () => {

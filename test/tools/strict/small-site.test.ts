@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { idleAfterMs, idlePollMs, statusPollMs } from "../../../src/dashboard/intervals.ts";
+import { IDLE_AFTER_MS, IDLE_POLL_MS, statusPollMs } from "../../../src/dashboard/intervals.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
-import { type Billed, freeDay, type Usage } from "../../../src/tools/strict/rules.ts";
+import { type Billed, type BilledUsage, freeDay } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
 const cluster = useCluster({
@@ -11,8 +11,8 @@ const cluster = useCluster({
 });
 
 /** The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed for waiting fails here. */
-async function usageAtRest(): Promise<Usage> {
-  let before: Usage | null = null;
+async function usageAtRest(): Promise<BilledUsage> {
+  let before: BilledUsage | null = null;
   const isAtRest = async (): Promise<boolean> => {
     const last = before;
     before = await cluster.platform.usage();
@@ -23,7 +23,7 @@ async function usageAtRest(): Promise<Usage> {
 }
 
 /** What one act is billed, with all that follows from it. */
-async function costOf(act: () => Promise<unknown>): Promise<Usage> {
+async function costOf(act: () => Promise<unknown>): Promise<BilledUsage> {
   await cluster.platform.beginDay();
   await act();
   const usage = await usageAtRest();
@@ -50,7 +50,7 @@ test("the day of a small site takes less than half of the free plan", async ({ a
   await reader.return?.();
 
   // Each append and each read starts the nodes too, which costs less than a look.
-  const looks = idleAfterMs / statusPollMs.nodes + 86_400_000 / idlePollMs + 200;
+  const looks = IDLE_AFTER_MS / statusPollMs.nodes + 86_400_000 / IDLE_POLL_MS + 200;
   for (const item of Object.keys(freeDay) as (keyof Billed)[]) {
     const day = looks * look[item] + 100 * (append[item] + read[item]);
     await annotate(`${item}: ${Math.round(day)} of ${Math.round(freeDay[item])}`);

@@ -2,7 +2,7 @@ import type { Members } from "../../../src/core/raft/configuration.ts";
 import { type Configuration, membersOf, suffrageOf, votersOf } from "../../../src/core/raft/configuration.ts";
 import {
   type ChangeRefusal,
-  type MembersChange,
+  type ConfigurationChange,
   nextConfiguration,
 } from "../../../src/core/raft/membership.ts";
 import type { Leader, State } from "../../../src/core/raft/state.ts";
@@ -24,7 +24,7 @@ export class FakeMembership {
   readonly refusals: (ChangeRefusal | null)[] = [];
 
   /** What the leader answers, and what is in force when all that follows by itself has happened. */
-  change(before: Indexed, change: MembersChange): { readonly answer: Answer; readonly after: Indexed } {
+  change(before: Indexed, change: ConfigurationChange): { readonly answer: Answer; readonly after: Indexed } {
     const next = this.refusals.shift() ?? refusalOrNext(before, change);
     if (typeof next === "string")
       return { answer: { kind: "members-refused", reason: next, ...before }, after: before };
@@ -34,7 +34,7 @@ export class FakeMembership {
   }
 }
 
-function refusalOrNext({ configuration, configurationIndex }: Indexed, change: MembersChange) {
+function refusalOrNext({ configuration, configurationIndex }: Indexed, change: ConfigurationChange) {
   const state = { configuration, configurationIndex, commitIndex: configurationIndex };
   const leader = { termStart: toIndex(0), peers: new Map() };
   const options = { electionTimeoutMs: 1_000 };

@@ -10,8 +10,8 @@ import {
   isSameIdentity,
   type Phase,
 } from "../../../src/core/raft/configuration.ts";
-import { newestFormat } from "../../../src/core/raft/format.ts";
-import type { MembersChange } from "../../../src/core/raft/membership.ts";
+import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
+import type { ConfigurationChange } from "../../../src/core/raft/membership.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { evaluate } from "../../../src/node/reading/queries.ts";
 import { isForeign } from "../../../src/node/splits/splits.ts";
@@ -131,7 +131,7 @@ export class FakeNodes implements Nodes {
       peers,
       corruptEntries: 0,
       ...{
-        format: newestFormat,
+        format: NEWEST_FORMAT,
         clock: this.clock,
         asleep: this.asleep.has(nameOf(address)),
         counters: { alarms: 1, calls: 2, rows: 3 },
@@ -266,7 +266,7 @@ export class FakeNodes implements Nodes {
     return node.indexed.configurationIndex > knownIndex ? membersOfIndexed(node.indexed) : null;
   }
 
-  #change(shard: string, leader: number, change: MembersChange): Answer {
+  #change(shard: string, leader: number, change: ConfigurationChange): Answer {
     const node = this.#nodes.get(`${shard}/${leader}`);
     if (node === undefined) throw new Error(`node ${leader} of ${shard} leads and is none`);
     const { answer, after } = this.membership.change(node.indexed, change);

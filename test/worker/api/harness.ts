@@ -7,7 +7,7 @@ import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { firstShard } from "../../../src/routing/shard.ts";
 import type { AppEnv } from "../../../src/worker/http/request-context.ts";
-import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
+import { createWholeApp, mounted, type ServerOptions } from "../../../src/worker/timberline.ts";
 import { expectDocumented } from "./documented-problems.ts";
 import { FakeNodes } from "./fake-nodes.ts";
 
@@ -79,7 +79,7 @@ export class Harness {
   }
 
   /** The same as a part of another app, below `prefix`. */
-  within(prefix: string, options: TimberlineOptions<Vars> = {}): Harness {
+  within(prefix: string, options: ServerOptions<Vars> = {}): Harness {
     const other = this.sibling();
     other.#prefix = prefix;
     other.#app = new Hono<AppEnv>().route(prefix, mounted(other.#app, options));

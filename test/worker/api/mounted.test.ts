@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Permissions } from "../../../src/protocol/auth/grant.ts";
 import type { Api } from "../../../src/routing/context.ts";
 import { createApp } from "../../../src/worker/api/app.ts";
-import { createWholeApp, mounted, type TimberlineOptions } from "../../../src/worker/timberline.ts";
+import { createWholeApp, mounted, type ServerOptions } from "../../../src/worker/timberline.ts";
 import { Harness, type Vars } from "./harness.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -82,7 +82,7 @@ test("without variables, the cluster is where wrangler.toml says", async () => {
 
 describe("with a login of the site", () => {
   /** A site that knows its callers by their cookies. */
-  function site(callers: Readonly<Record<string, Permissions>>, more: TimberlineOptions<Vars> = {}): Harness {
+  function site(callers: Readonly<Record<string, Permissions>>, more: ServerOptions<Vars> = {}): Harness {
     const authorize = ({ headers }: Request) =>
       callers[headers.get("Cookie") ?? headers.get("Authorization") ?? ""] ?? null;
     const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "t" }).within("/log", { authorize, ...more });

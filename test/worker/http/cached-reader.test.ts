@@ -8,10 +8,10 @@ import { pack } from "../../../src/core/log/packed.ts";
 import { plainSettings } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
-import type { LiveReader } from "../../../src/node/reading/replica.ts";
+import type { LogSubscriber } from "../../../src/node/reading/replica.ts";
 import { CROWD } from "../../../src/node/requests/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
-import type { Page } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import type { Nodes } from "../../../src/routing/world.ts";
 import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
@@ -328,7 +328,7 @@ test("cached events have caught up only after all pages that the log had at thei
 
 test("cached events keep no page that they have sent, because no tenant's quota counts that memory", async () => {
   await put("a", { public: true });
-  const pages: WeakRef<Page>[] = [];
+  const pages: WeakRef<PageResult>[] = [];
   const { page } = CachedReader.prototype;
   // A spy would keep the pages.
   CachedReader.prototype.page = async function (...asked) {
@@ -402,10 +402,10 @@ describe("with real nodes", () => {
     const range = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
     const query = { kind: "page", name: "a", ...range, waitMs: 5_000 } as const;
     const wait = () => answersOf(node, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
-    const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: Page };
+    const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: PageResult };
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
     const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
-    for (let at = 0; at < CROWD / 2; at += 1) fanOut.join({ position: { log: result.log } } as LiveReader);
+    for (let at = 0; at < CROWD / 2; at += 1) fanOut.join({ position: { log: result.log } } as LogSubscriber);
     fanOut.settled();
     for (let at = 1; at < CROWD / 2; at += 1) wait();
     expect(await hintOf("a")).toBe(null);

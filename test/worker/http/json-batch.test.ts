@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { viewOf } from "../../../src/core/log/bytes.ts";
 import { decodeRecords } from "../../../src/core/log/records.ts";
-import { longPlainEnd, none, valueEnd } from "../../../src/protocol/http/json-scanner.ts";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { longPlainEnd, NONE, valueEnd } from "../../../src/protocol/http/json-scanner.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { readBatch } from "../../../src/protocol/records/append-body.ts";
 import { takeLines } from "../../../src/protocol/records/json-batch.ts";
 
@@ -84,7 +84,7 @@ async function outcome(type: string, text: string): Promise<unknown> {
     const { count, records: bytes, contentType } = await readBatch(type, async () => body);
     return { count, records: decodeRecords(bytes), contentType };
   } catch (error) {
-    if (!(error instanceof Problem)) throw error;
+    if (!(error instanceof ProblemError)) throw error;
     return { kind: error.kind, message: error.message, members: error.options.members };
   }
 }
@@ -105,7 +105,7 @@ test("the scanner accepts the escapes of exactly the well-formed strings", () =>
     fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 4 }), (chosen) => {
       const text = `"${chosen.join("")}"`;
       const isWellFormed = (JSON.parse(text) as string).isWellFormed();
-      expect(valueEnd(new TextEncoder().encode(text), 0, 0)).toBe(isWellFormed ? text.length : none);
+      expect(valueEnd(new TextEncoder().encode(text), 0, 0)).toBe(isWellFormed ? text.length : NONE);
     }),
     { numRuns: 2_000 },
   );

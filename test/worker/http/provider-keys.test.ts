@@ -1,6 +1,6 @@
 import { errors } from "jose";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { keyTimes, type ProviderDeps, ProviderKeys } from "../../../src/worker/auth/provider-keys.ts";
 import { Signer } from "./signer.ts";
 
@@ -53,7 +53,7 @@ async function finds(kid: string): Promise<boolean | "unavailable"> {
     return true;
   } catch (error) {
     if (error instanceof errors.JWKSNoMatchingKey) return false;
-    if (error instanceof Problem && error.kind === "unavailable") return "unavailable";
+    if (error instanceof ProblemError && error.kind === "unavailable") return "unavailable";
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { createHeaders, expiryOf, forkRequestOf } from "../../../src/worker/streams/create-stream.ts";
 
 const offset = "0000000000000007_0000000000000000";
@@ -63,7 +63,7 @@ describe("the expiry of a stream", () => {
 
   test("can be only one of the two", () => {
     const both = { "stream-ttl": "60", "stream-expires-at": "2030-01-02T03:04:05Z" };
-    expect(() => expiry(both)).toThrow(Problem);
+    expect(() => expiry(both)).toThrow(ProblemError);
   });
 });
 
@@ -86,7 +86,7 @@ describe("the source of a fork", () => {
   test.each([{ "stream-fork-offset": offset }, { "stream-fork-sub-offset": "0" }])(
     "is needed with: %j",
     (headers) => {
-      expect(() => fork(headers)).toThrow(Problem);
+      expect(() => fork(headers)).toThrow(ProblemError);
     },
   );
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Problem } from "../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { toRecords } from "../../../src/worker/streams/messages.ts";
 
 const value = fc.oneof(
@@ -28,7 +28,7 @@ function outcome(text: string): unknown {
       return { format, headers, value: [...value] };
     });
   } catch (error) {
-    if (!(error instanceof Problem)) throw error;
+    if (!(error instanceof ProblemError)) throw error;
     return { kind: error.kind, message: error.message };
   }
 }

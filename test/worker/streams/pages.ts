@@ -1,18 +1,18 @@
-import { encodeRecords, type LogRecord } from "../../../src/core/log/records.ts";
+import { encodeRecords, type RawRecord } from "../../../src/core/log/records.ts";
 import { plainState } from "../../../src/core/log/state.ts";
 import { type LogState, toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import type { Page } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 
 const utf8 = new TextEncoder();
 
-export const json = (value: unknown): LogRecord => ({ ...text(JSON.stringify(value)), format: "json" });
-export const text = (value: string): LogRecord => ({
+export const json = (value: unknown): RawRecord => ({ ...text(JSON.stringify(value)), format: "json" });
+export const text = (value: string): RawRecord => ({
   format: "text",
   headers: [],
   value: utf8.encode(value),
 });
-export const bytes = (...value: number[]): LogRecord => ({
+export const bytes = (...value: number[]): RawRecord => ({
   format: "binary",
   headers: [],
   value: Uint8Array.from(value),
@@ -20,9 +20,9 @@ export const bytes = (...value: number[]): LogRecord => ({
 
 /** A page of these records from `from` on, which reaches the tail unless `tail` is given. */
 export function pageOf(
-  records: readonly LogRecord[],
+  records: readonly RawRecord[],
   { from = 0, tail, ...state }: Partial<LogState> & { readonly from?: number; readonly tail?: number } = {},
-): Page {
+): PageResult {
   const next = toSeq(from + records.length);
   const count = records.length;
   return {

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import type { Page } from "../../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import type { ContentKind } from "../../../src/worker/streams/messages.ts";
 import { event, PageEvents } from "../../../src/worker/streams/sse-events.ts";
 import { bytes, json, pageOf, text } from "./pages.ts";
 
-const pageEvents = (page: Page, kind: ContentKind, cursor: number): string =>
+const pageEvents = (page: PageResult, kind: ContentKind, cursor: number): string =>
   new PageEvents(kind, 0).of(page, cursor);
 
 const at = (seq: number): string => `${String(seq).padStart(16, "0")}_${"0".repeat(16)}`;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { LogRecord } from "../../../src/core/log/records.ts";
+import type { RawRecord } from "../../../src/core/log/records.ts";
 import { parseOffset, type StreamPosition } from "../../../src/protocol/http/stream-offset.ts";
 import { sendableLength, TextFlow } from "../../../src/worker/streams/page-content.ts";
 import { PageEvents } from "../../../src/worker/streams/sse-events.ts";
@@ -105,7 +105,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
   fc.assert(
     fc.property(given, cuts, pages, (parts, sizes, steps) => {
       const whole = Uint8Array.from(parts.flatMap((part) => [...part]));
-      const records: LogRecord[] = [];
+      const records: RawRecord[] = [];
       for (let at = 0, nth = 0; at < whole.length; nth += 1) {
         const size = sizes[nth % sizes.length] ?? 1;
         // The stream never ends if all records are empty.

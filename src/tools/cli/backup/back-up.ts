@@ -5,15 +5,20 @@ import { TimberlineError } from "../../../client/errors.ts";
 import { healthOf, lacksMajority } from "../../../client/wording/health.ts";
 import { size } from "../../../client/wording/text.ts";
 import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
-import { decodeSection, Position, type Section, type WholeShard } from "../../../core/backup/sections.ts";
+import {
+  BackupPosition,
+  decodeSection,
+  type Section,
+  type WholeShard,
+} from "../../../core/backup/sections.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
-import { connect, type Target, tryStatus } from "../connect.ts";
-import { Failure, misuse } from "../failure.ts";
+import { type ClusterAddress, connect, tryStatus } from "../connect.ts";
+import { CliError, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
-import { answer, type Progress, resumable, say, withProgress } from "../output.ts";
+import { type ProgressReporter, printOutput, resumable, say, withProgress } from "../output.ts";
 import { reportOn } from "./salvage.ts";
-import { momentOf, shardsIn, timeOf } from "./sections-in.ts";
+import { momentOf, shardsInFile, timeOf } from "./sections-in.ts";
 
 interface BackupOptions {
   /** An earlier backup: only what came after it is written. */
@@ -30,11 +35,11 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
   const lockPath = `${path}.lock`;
   const lock = takeFileLock(lockPath);
   if (lock === null)
-    throw new Failure(`Another backup writes ${path} now. Wait for it, or choose another name.`);
+    throw new CliError(`Another backup writes ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path) && !(salvage && (await stat(path)).isFile()))
-      throw new Failure(`${path} exists. Choose another name, or delete it.`);
-    const earlier = since === undefined ? [] : await shardsIn(since);
+      throw new CliError(`${path} exists. Choose another name, or delete it.`);
+    const earlier = since === undefined ? [] : await shardsInFile(since);
     const shards = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
     await printResult(path, shards, salvage);
   } finally {
@@ -48,7 +53,8 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
 function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeShard[]> {
   const { connection, target } = connect();
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
-  const fetchAll = (onProgress: Progress) => download(connection, file, { salvage, onProgress, onLost });
+  const fetchAll = (onProgress: ProgressReporter) =>
+    download(connection, file, { salvage, onProgress, onLost });
   return withProgress("Backing up", fetchAll, "entries").finally(() => file.close());
 }
 
@@ -61,20 +67,20 @@ async function writeBackup(path: string, earlier: readonly WholeShard[]): Promis
     const { isEmpty, head } = file.position;
     if (isEmpty) await rm(partial, { force: true });
     if (!isOther(error)) throw error;
-    if (earlier.length > 0 && head === null) throw new Failure(otherCluster);
-    throw new Failure(`${partial} is the beginning of another backup. Delete it, and run this again.`);
+    if (earlier.length > 0 && head === null) throw new CliError(OTHER_CLUSTER);
+    throw new CliError(`${partial} is the beginning of another backup. Delete it, and run this again.`);
   });
   await rename(partial, path);
   return shards;
 }
 
 /** How often a salvage begins, if the source of a shard changes while it is read. */
-const salvagesMax = 3;
+const SALVAGES_MAX = 3;
 
 /** A salvage never continues an earlier run, because its shards would lack all that came since. */
 async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
   const partial = `${path}.salvaging`;
-  for (let attempt = 1; attempt <= salvagesMax; attempt += 1) {
+  for (let attempt = 1; attempt <= SALVAGES_MAX; attempt += 1) {
     await rm(partial, { force: true });
     try {
       const shards = await fill(await BackupFile.open(partial, []), true);
@@ -86,7 +92,7 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
       say("A shard got another leader or survivor while it was read.");
     }
   }
-  throw new Failure("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
+  throw new CliError("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
 }
 
 /**
@@ -107,11 +113,11 @@ async function printResult(path: string, shards: readonly WholeShard[], salvage?
   const cluster = shards[0]?.head.shard;
   const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };
   const text = `${path} has ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
-  await answer(done, () => (report === undefined ? text : `${report.text}\n${text}`));
+  await printOutput(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
 /** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
-async function reasonOf(error: unknown, target: Target, isSalvage: boolean): Promise<string> {
+async function reasonOf(error: unknown, target: ClusterAddress, isSalvage: boolean): Promise<string> {
   const status = await tryStatus(target);
   if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
   if (error instanceof TimberlineError) return error.problem.detail;
@@ -120,19 +126,19 @@ async function reasonOf(error: unknown, target: Target, isSalvage: boolean): Pro
     : "The backup does not go on.";
 }
 
-const otherCluster = "The earlier backup is of another cluster.";
+const OTHER_CLUSTER = "The earlier backup is of another cluster.";
 
 /** A backup that is being written. It may continue an earlier backup. */
 export class BackupFile implements Destination {
   readonly #file: FileHandle;
-  readonly position: Position;
+  readonly position: BackupPosition;
 
   private constructor(file: FileHandle, earlier: readonly WholeShard[]) {
     this.#file = file;
-    this.position = new Position(earlier);
+    this.position = new BackupPosition(earlier);
   }
 
-  /** Opens a file to go on after its last whole section, or begins a new one. Throws `Failure` if the file is not a backup. */
+  /** Opens a file to go on after its last whole section, or begins a new one. Throws `CliError` if the file is not a backup. */
   static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
@@ -140,7 +146,7 @@ export class BackupFile implements Destination {
     try {
       const length = await file.#readWholeSections(path);
       if (length === 0 && (await handle.stat()).size > 0)
-        throw new Failure(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
+        throw new CliError(`${path} is not the beginning of a backup. Delete it, or choose another name.`);
       await handle.truncate(length);
       return file;
     } catch (error) {
@@ -162,7 +168,7 @@ export class BackupFile implements Destination {
           length = read;
         }
         if (!position.isNext(section)) break;
-        if (section.kind === "head" && !position.continuesEarlier(section)) throw new Failure(otherCluster);
+        if (section.kind === "head" && !position.continuesEarlier(section)) throw new CliError(OTHER_CLUSTER);
         // An end at the end of the file is asked for again, so that its shard confirms that this is the same cluster.
         end = section.kind === "end" ? section : null;
         if (end === null) position.pass(section);

@@ -18,15 +18,15 @@ import {
   toSeq,
 } from "../../../core/log/types.ts";
 import { connect } from "../connect.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
-import { type ImportFormat, jsonLines, type Line, linesOf, writtenBytesMax } from "../files/records.ts";
-import { answer, resumable, withProgress } from "../output.ts";
+import { type ImportFormat, jsonLines, type Line, linesOf, WRITTEN_BYTES_MAX } from "../files/records.ts";
+import { printOutput, resumable, withProgress } from "../output.ts";
 import { type Imported, importedFrom } from "./imported.ts";
 import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
 
 /** Makes a log of a file. */
-export async function importLog(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
+export async function importFile(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
   const { name } = wanted;
   await assertRegularFile(path);
   const from = `import ${await digestOf(path)}`;
@@ -41,7 +41,7 @@ export async function importLog(path: string, wanted: Omit<ImportTarget, "from" 
     withProgress("Importing", (progress) => sendSteps(connection, steps, progress, records)),
   );
   await assertRestored(timberline, [name], name);
-  await answer({ name, records }, () => `${name} has ${count(records, "record")}.`);
+  await printOutput({ name, records }, () => `${name} has ${count(records, "record")}.`);
 }
 
 /** A digest of the file, so that only the same file can continue an import. */
@@ -64,7 +64,7 @@ interface ImportTarget {
 /** The state that an imported log gets in the last step. */
 const plain = { closed: false, closedBy: null, fencingToken: null, writerSeq: null };
 
-/** The steps that make a log of a file's records. Throws `Failure` for a line that is not a record. */
+/** The steps that make a log of a file's records. Throws `CliError` for a line that is not a record. */
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
@@ -97,7 +97,7 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
   let next: number | null = null;
   // A log's times never decrease. If a message without a time got the present, all later messages would get it too.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
-  for await (const lines of linesOf(createReadStream(path), writtenBytesMax)) {
+  for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX)) {
     for (const line of jsonLines(lines)) {
       const { timestamp = neighbourTime, ...rest } = importedFrom(line, target.format);
       if (target.format === "kafka") neighbourTime = timestamp;
@@ -120,7 +120,7 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
 }
 
 async function firstKafkaTime(path: string): Promise<number | undefined> {
-  for await (const lines of linesOf(createReadStream(path), writtenBytesMax))
+  for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX))
     for (const line of jsonLines(lines)) {
       const { timestamp } = importedFrom(line, "kafka");
       if (timestamp !== undefined) return timestamp;
@@ -130,16 +130,16 @@ async function firstKafkaTime(path: string): Promise<number | undefined> {
 
 function assertFits({ number }: Line, imported: Imported, next: number, target: ImportTarget): void {
   const { seq = next, timestamp = 0, record } = imported;
-  if (seq !== next) throw new Failure(`Line ${number} has the record ${seq}, but ${next} comes next.`);
+  if (seq !== next) throw new CliError(`Line ${number} has the record ${seq}, but ${next} comes next.`);
   if (next >= RESTORED_SEQ_MAX)
-    throw new Failure(
+    throw new CliError(
       `Line ${number} has the position ${next}, but records have positions below ${RESTORED_SEQ_MAX}.`,
     );
   // A time in the future is allowed, because this machine's clock may be behind.
   if (timestamp > EXPIRES_AT_MAX)
-    throw new Failure(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
+    throw new CliError(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
   if (target.contentType === JSON_TYPE && record.format !== "json")
-    throw new Failure(`Line ${number} has no JSON value, as a log of ${JSON_TYPE} needs.`);
+    throw new CliError(`Line ${number} has no JSON value, as a log of ${JSON_TYPE} needs.`);
 }
 
 function isTogether(a: Imported, b: Imported): boolean {

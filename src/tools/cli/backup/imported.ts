@@ -1,9 +1,9 @@
 import * as z from "zod";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
-import { type LogRecord, recordBytes } from "../../../core/log/records.ts";
+import { type RawRecord, recordBytes } from "../../../core/log/records.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { type ImportFormat, type Line, memberText, parsedRecord } from "../files/records.ts";
 
 const natural = z.int().min(0);
@@ -53,17 +53,17 @@ const kafkaLine = z.object({
 
 /** A record, with its original sequence number, time and producer if its line has them. */
 export interface Imported extends Pick<z.infer<typeof recordLine>, "seq" | "timestamp" | "producer"> {
-  readonly record: LogRecord;
+  readonly record: RawRecord;
 }
 
-/** The record in a line. Throws `Failure`. */
+/** The record in a line. Throws `CliError`. */
 export function importedFrom(line: Line, format: ImportFormat): Imported {
   const imported = format === "kafka" ? fromKafka(line) : fromRecord(line);
   const { record } = imported;
   if (recordBytes(record) > RECORD_BYTES_MAX)
-    throw new Failure(`Line ${line.number} is longer than a record may be (${RECORD_BYTES_MAX} bytes).`);
+    throw new CliError(`Line ${line.number} is longer than a record may be (${RECORD_BYTES_MAX} bytes).`);
   if (record.headers.length > HEADERS_MAX)
-    throw new Failure(`Line ${line.number} has more headers than a record may have (${HEADERS_MAX}).`);
+    throw new CliError(`Line ${line.number} has more headers than a record may have (${HEADERS_MAX}).`);
   return imported;
 }
 
@@ -71,14 +71,14 @@ function fromRecord(line: Line): Imported {
   const { data, base64, headers, ...past } = checked(line, recordLine);
   const json = memberText(line, "json");
   const pairs = Object.entries(headers);
-  const values: readonly LogRecord[] = [
+  const values: readonly RawRecord[] = [
     ...(data === undefined ? [] : [recordOf("text", pairs, data)]),
     ...(json === null ? [] : [recordOf("json", pairs, json)]),
     ...(base64 === undefined ? [] : [recordOf("binary", pairs, Buffer.from(base64, "base64"))]),
   ];
   const [record] = values;
   if (record === undefined || values.length > 1)
-    throw new Failure(`Line ${line.number} is not a record: it needs one of json, data and base64.`);
+    throw new CliError(`Line ${line.number} is not a record: it needs one of json, data and base64.`);
   return { ...past, record };
 }
 
@@ -88,7 +88,7 @@ function fromKafka(line: Line): Imported {
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
   // A message that deletes its key has the value null, which is kept. Only a missing value is an error.
   if (value === undefined)
-    throw new Failure(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
+    throw new CliError(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
   const { headers: given } = message;
   const pairs = [
     ...(Array.isArray(given) ? inTurn(given) : Object.entries(given ?? {})),
@@ -98,7 +98,7 @@ function fromKafka(line: Line): Imported {
   const names = pairs.map(([name]) => name);
   const repeated = names.find((name, at) => names.indexOf(name) < at);
   if (repeated !== undefined)
-    throw new Failure(
+    throw new CliError(
       `Line ${line.number} has the header ${JSON.stringify(repeated)} twice. A record has each name once, and the import adds key and offset.`,
     );
   const record =
@@ -114,10 +114,10 @@ function inTurn(texts: readonly (string | null)[]): readonly (readonly [string, 
 }
 
 function recordOf(
-  format: LogRecord["format"],
-  headers: LogRecord["headers"],
+  format: RawRecord["format"],
+  headers: RawRecord["headers"],
   value: string | Buffer,
-): LogRecord {
+): RawRecord {
   return { format, headers, value: Buffer.from(value) };
 }
 
@@ -125,5 +125,5 @@ function checked<T extends z.ZodType>(line: Line, schema: T): z.infer<T> {
   const result = schema.safeParse(parsedRecord(line));
   if (result.success) return result.data;
   const [issue] = result.error.issues;
-  throw new Failure(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);
+  throw new CliError(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);
 }

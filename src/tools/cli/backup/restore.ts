@@ -5,9 +5,9 @@ import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure, misuse } from "../failure.ts";
+import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
-import { answer, resumable, withProgress } from "../output.ts";
+import { printOutput, resumable, withProgress } from "../output.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { assertRestored, sendControls, sendSteps, tailsOf } from "./send-steps.ts";
 
@@ -20,7 +20,7 @@ interface RestoreOptions {
 }
 
 /** Restores what the options select into the cluster that the global options name. */
-export async function restore(paths: readonly string[], options: RestoreOptions): Promise<void> {
+export async function restoreBackup(paths: readonly string[], options: RestoreOptions): Promise<void> {
   const { log, as = log, until = theEnd, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   for (const path of paths) await assertRegularFile(path);
@@ -30,11 +30,11 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
   const files = paths.join(" with ");
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null)
-    throw new Failure(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
+    throw new CliError(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, momentText(until, contents)), ...warnings].join("\n");
-  if (verify) return answer(found, () => `${files} is whole. ${text()}`);
+  if (verify) return printOutput(found, () => `${files} is whole. ${text()}`);
   const { timberline, connection } = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
@@ -49,7 +49,7 @@ export async function restore(paths: readonly string[], options: RestoreOptions)
     await sendControls(connection, controls, "end");
   });
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
-  await answer(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
+  await printOutput(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 

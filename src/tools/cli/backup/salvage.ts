@@ -13,12 +13,12 @@ export async function reportOn(path: string) {
     lines.push(
       `Every shard of ${contents.cluster} has a leader, so none needed a salvage. Does TIMBERLINE_CLUSTER still have the old name?`,
     );
-  const warnings = shards.some(({ from }) => from !== "leader") ? [undoneChanges] : [];
+  const warnings = shards.some(({ from }) => from !== "leader") ? [UNDONE_CHANGES] : [];
   return { facts: { salvaged: shards, warnings }, text: [...lines, ...warnings].join("\n") };
 }
 
 /** The report can't name these changes, because only the lost nodes knew of them. */
-const undoneChanges = [
+const UNDONE_CHANGES = [
   "Changes that only the lost nodes had are undone. A private log may be public again, a fenced writer may",
   "write again, a closed log may be open, and deleted logs or trimmed records may be back. The same goes for",
   "other settings, consumers, snapshots and tenants' limits.",

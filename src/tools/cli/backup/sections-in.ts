@@ -1,20 +1,20 @@
 import { createReadStream } from "node:fs";
-import { time } from "../../../client/wording/text.ts";
+import { formatTime } from "../../../client/wording/text.ts";
 import { BackupError } from "../../../core/backup/frames.ts";
-import { Position, type Section, sectionsOf, type WholeShard } from "../../../core/backup/sections.ts";
-import { Failure } from "../failure.ts";
+import { BackupPosition, type Section, sectionsOf, type WholeShard } from "../../../core/backup/sections.ts";
+import { CliError } from "../failure.ts";
 
 /**
  * The sections of a backup, which may be in several files: in each file, each shard continues where it ends in the previous file. All
- * files must be complete. Throws `Failure`, which names the file.
+ * files must be complete. Throws `CliError`, which names the file.
  */
 export async function* sectionsIn(paths: readonly string[]): AsyncGenerator<Section> {
   let earlier: readonly WholeShard[] = [];
   for (const path of paths) {
-    const position: Position = new Position(earlier);
+    const position: BackupPosition = new BackupPosition(earlier);
     for await (const section of sectionsOfFile(path, position)) {
       if (section.kind === "head" && !position.continuesEarlier(section))
-        throw new Failure(
+        throw new CliError(
           `${path} does not continue the file before it: one is a salvage, or of another cluster.`,
         );
       yield section;
@@ -23,9 +23,9 @@ export async function* sectionsIn(paths: readonly string[]): AsyncGenerator<Sect
   }
 }
 
-/** Reads a whole file. Throws `Failure`. */
-export async function shardsIn(path: string): Promise<readonly WholeShard[]> {
-  const position = new Position(null);
+/** Reads a whole file. Throws `CliError`. */
+export async function shardsInFile(path: string): Promise<readonly WholeShard[]> {
+  const position = new BackupPosition(null);
   for await (const _ of sectionsOfFile(path, position));
   return position.shards;
 }
@@ -38,15 +38,15 @@ export function momentOf(shards: readonly WholeShard[]) {
 
 /** The time of a backup as a text: from its first shard to its last, and not after `until`, ms since the epoch. */
 export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_INFINITY): string {
-  const times = shards.map(({ end }) => time(Math.min(end.at, until)));
+  const times = shards.map(({ end }) => formatTime(Math.min(end.at, until)));
   return [...new Set([times[0], times.at(-1)])].join(" to ");
 }
 
-async function* sectionsOfFile(path: string, position: Position): AsyncGenerator<Section> {
+async function* sectionsOfFile(path: string, position: BackupPosition): AsyncGenerator<Section> {
   try {
     yield* sectionsOf(createReadStream(path), position);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    throw new Failure(`${path} can't be used. ${error.message}`);
+    throw new CliError(`${path} can't be used. ${error.message}`);
   }
 }

@@ -1,4 +1,4 @@
-import type { Call, Connection } from "../../../client/connection.ts";
+import type { ApiCall, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { pause } from "../../../client/pause.ts";
@@ -9,11 +9,11 @@ import { stepBytes } from "../../../core/log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../core/log/limits.ts";
 import { pack } from "../../../core/log/packed.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
-import { exitCodes, Failure } from "../failure.ts";
-import { type Progress, say } from "../output.ts";
+import { CliError, exitCodes } from "../failure.ts";
+import { type ProgressReporter, say } from "../output.ts";
 
 /** The most bytes of records in one request. One step always fits. */
-const bytesMax = 524_288;
+const BYTES_MAX = 524_288;
 
 /** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
 const [fullMs, fullPauseMs] = [60_000, 500];
@@ -27,13 +27,13 @@ interface PartlyDone {
 export async function sendSteps(
   connection: Connection,
   steps: AsyncIterable<RestoreCommand>,
-  progress: Progress,
+  progress: ProgressReporter,
   total: number,
 ): Promise<void> {
   let done = 0;
   let isReported = false;
   /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
-  const send = async (call: Call, deadline: number): Promise<PartlyDone | undefined> => {
+  const send = async (call: ApiCall, deadline: number): Promise<PartlyDone | undefined> => {
     try {
       return await connection.json(call);
     } catch (error) {
@@ -67,7 +67,7 @@ export async function sendControls(
     await connection.json(callWith([{ kind: "control", handler, control: controlAt(phase, control) }]));
 }
 
-const callWith = (commands: readonly object[]): Call => ({
+const callWith = (commands: readonly object[]): ApiCall => ({
   method: "POST",
   path: "cluster/restore",
   headers: { "Content-Type": "application/vnd.timberline.restore" },
@@ -85,7 +85,7 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
   for await (const command of steps) {
     const { step } = command;
     const more = stepBytes(step);
-    const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > bytesMax);
+    const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > BYTES_MAX);
     const mayEmit = step.kind === "cursor" || step.kind === "finish";
     if (isFull || (mayEmit && commands.some((earlier) => earlier.step.kind === "begin"))) {
       yield commands;
@@ -100,7 +100,7 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
 
 /**
  * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to restore. `only` is the
- * single log to restore; null: the whole cluster. Throws `Failure` if a log with a wanted name exists, but was not restored from
+ * single log to restore; null: the whole cluster. Throws `CliError` if a log with a wanted name exists, but was not restored from
  * the file that `from` names. The first run for a whole cluster throws if the cluster has any log.
  */
 export async function tailsOf(
@@ -120,10 +120,10 @@ export async function tailsOf(
     only === null
       ? `the cluster has a log ${conflict} that this restore has not made. For an empty cluster, give the Worker's variable TIMBERLINE_CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`
       : `there is a log ${conflict} already. Choose another name.`;
-  throw new Failure(`Nothing was done: ${reason}`, exitCodes.refused);
+  throw new CliError(`Nothing was done: ${reason}`, exitCodes.refused);
 }
 
-/** Throws `Failure` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
+/** Throws `CliError` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
 export async function assertRestored(
   timberline: Timberline,
   names: readonly string[],
@@ -132,7 +132,7 @@ export async function assertRestored(
   const missing = new Set(names);
   for await (const { name } of existingLogs(timberline, only)) missing.delete(name);
   if (missing.size === 0) return;
-  throw new Failure(
+  throw new CliError(
     `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. Bring each back under another name.`,
   );
 }

@@ -2,11 +2,25 @@ import { randomId } from "../../../client/appending.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
 import { argument, command, log, name, option, whole } from "../command.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure } from "../failure.ts";
-import { type AppendTarget, appendBatches, batchesOf, nothing, type Total } from "../files/append-batches.ts";
+import { CliError, exitCodes } from "../failure.ts";
+import {
+  type AppendTarget,
+  appendBatches,
+  batchesOf,
+  emptyTotal,
+  type Total,
+} from "../files/append-batches.ts";
 import { countRecords, type Input, inputsOf, recordsIn } from "../files/inputs.ts";
 import { type InputFormat, inputFormats } from "../files/records.ts";
-import { answer, onInterrupt, type Progress, quoted, resumable, say, withProgress } from "../output.ts";
+import {
+  onInterrupt,
+  type ProgressReporter,
+  printOutput,
+  quoted,
+  resumable,
+  say,
+  withProgress,
+} from "../output.ts";
 
 export const append = command({
   about: "Append files, or what comes on the standard input. The first append creates the log.",
@@ -43,7 +57,7 @@ export const append = command({
     // No batch has closed the log if the input was live, or empty, or stored by an earlier run.
     if (terms.close === true && !total.closed) {
       if (closesOnCondition)
-        throw new Failure(
+        throw new CliError(
           `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
         );
       try {
@@ -54,7 +68,7 @@ export const append = command({
       }
     }
     const seconds = (performance.now() - startedAt) / 1_000;
-    await answer(total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
+    await printOutput(total, () => summary(total, seconds) + (total.closed ? " The log is closed." : ""));
   },
 });
 
@@ -66,11 +80,12 @@ async function appendFiles(
 ): Promise<Total> {
   const expected = inputs.every(({ isFile }) => isFile) ? await countRecords(inputs, format) : null;
   const again = `\n  ${commandAgain(target.id)}`;
-  let total = nothing;
-  const send = async (progress: Progress): Promise<Total> => {
+  let total = emptyTotal;
+  const send = async (progress: ProgressReporter): Promise<Total> => {
     for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
       // Say it now: after a crash the program can't.
-      if (total === nothing && next.records !== expected) say(`If this is interrupted, go on with:${again}`);
+      if (total === emptyTotal && next.records !== expected)
+        say(`If this is interrupted, go on with:${again}`);
       total = next;
       progress(total.records, expected ?? total.records);
     }
@@ -79,7 +94,7 @@ async function appendFiles(
   try {
     return await resumable(() => withProgress("Appending", send), `Nothing is half done. To go on:${again}`);
   } catch (error) {
-    if (total !== nothing || error instanceof OutcomeUnknownError)
+    if (total !== emptyTotal || error instanceof OutcomeUnknownError)
       say(`This did not finish. To go on:${again}`);
     throw error;
   }
@@ -94,16 +109,16 @@ async function appendLive(
   if (process.stdin.isTTY) say("Type records, one a line. End with Ctrl-D.");
   const stop = new AbortController();
   const release = onInterrupt(() => stop.abort());
-  let total = nothing;
+  let total = emptyTotal;
   try {
     const batches = batchesOf(recordsIn(inputs, format, stop.signal), true);
     for await (total of appendBatches(batches, target, true));
     return total;
   } catch (error) {
-    const appended = total === nothing ? "Appended nothing" : `Appended ${rangeOf(total)}`;
+    const appended = total === emptyTotal ? "Appended nothing" : `Appended ${rangeOf(total)}`;
     // Batches go one after the other, so none is in flight when the input ends. But the last batch may have failed.
-    if (error === stop.signal.reason) throw new Failure(`Interrupted. ${appended}.`, exitCodes.interrupted);
-    if (total !== nothing) say(`${appended}. The rest failed:`);
+    if (error === stop.signal.reason) throw new CliError(`Interrupted. ${appended}.`, exitCodes.interrupted);
+    if (total !== emptyTotal) say(`${appended}. The rest failed:`);
     throw error;
   } finally {
     release();

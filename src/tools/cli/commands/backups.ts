@@ -4,7 +4,7 @@ import { readLines } from "../../../client/reading.ts";
 import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { argument, command, instant, log, name, option } from "../command.ts";
 import { connect } from "../connect.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
 import { output, writePages } from "./read.ts";
 
@@ -39,7 +39,7 @@ export const restore = command({
     ),
     keepAll: option("--keep-all", "without retention and time to live, which may delete old records at once"),
   },
-  run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restore(files, options),
+  run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restoreBackup(files, options),
 });
 
 function moment(text: string): RestorePoint {
@@ -58,7 +58,7 @@ export const exportLog = command({
     const { restored } = await timberline.log(log).describe();
     await writePages(readLines(connection, logPath(log, "export"), {}), { format: "json", output });
     if (restored?.whole === false)
-      throw new Failure(
+      throw new CliError(
         `The export lacks records: ${log} is not whole yet. Run its restore or import again.`,
       );
   },
@@ -79,5 +79,5 @@ export const importLog = command({
     contentType: option("--content-type <TYPE>", "the media type of all records"),
   },
   run: async ({ file, contentType = null, ...target }) =>
-    (await import("../backup/import-log.ts")).importLog(file, { ...target, contentType }),
+    (await import("../backup/import-log.ts")).importFile(file, { ...target, contentType }),
 });

@@ -4,12 +4,12 @@ import type { Region } from "../../../client/cluster-status.ts";
 import { exactSpan } from "../../../client/wording/text.ts";
 import { command, duration, globalOptions, name, option, region, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure, misuse } from "../failure.ts";
+import { CliError, exitCodes, misuse } from "../failure.ts";
 import { type Measured, measure } from "../measure.ts";
-import { answer, onInterrupt, say } from "../output.ts";
+import { onInterrupt, printOutput, say } from "../output.ts";
 
 /** The time to live of the log, s. So the log is deleted even if this program crashes. */
-const ttlS = 600;
+const TTL_S = 600;
 
 export const bench = command({
   about: "Measure appends and reads from here, in a log of its own that is deleted at the end.",
@@ -21,7 +21,7 @@ export const bench = command({
   },
   async run({ time, writers, size }) {
     const log = connect().timberline.log(`timberline-bench-${randomId()}`);
-    await log.create({ ttlS });
+    await log.create({ ttlS: TTL_S });
     const stop = new AbortController();
     const release = onInterrupt(() => stop.abort());
     say(`Appending and reading, ${exactSpan(time)} each.`);
@@ -33,13 +33,13 @@ export const bench = command({
     });
     const { appends, reads } = await both().finally(() => log.delete());
     release();
-    if (stop.signal.aborted) throw new Failure("Interrupted. The log is deleted.", exitCodes.interrupted);
+    if (stop.signal.aborted) throw new CliError("Interrupted. The log is deleted.", exitCodes.interrupted);
     const lines = [
       `Appends: ${appends.perSecond} a second, of ${size} bytes each, ${writers} at a time. ${latency(appends)}`,
       `Reads of the newest record: ${reads.perSecond} a second. ${latency(reads)}`,
       "Batches carry far more: `timberline append LOG FILE` shows how fast.",
     ];
-    await answer({ time, writers, size, appends, reads }, () => lines.join("\n"));
+    await printOutput({ time, writers, size, appends, reads }, () => lines.join("\n"));
   },
 });
 

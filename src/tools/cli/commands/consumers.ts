@@ -1,10 +1,10 @@
 import type { ConsumerState } from "../../../client/consumer.ts";
 import type { Log } from "../../../client/log.ts";
 import { trimmedText } from "../../../client/wording/settings.ts";
-import { time } from "../../../client/wording/text.ts";
+import { formatTime } from "../../../client/wording/text.ts";
 import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
-import { answer, confirm, say, table } from "../output.ts";
+import { askToConfirm, printOutput, say, table } from "../output.ts";
 
 const name = argument("<consumer>", "the name of the consumer");
 
@@ -21,7 +21,7 @@ export const consumers = commandSet(
         const consumers: (ConsumerState & { readonly left: number })[] = [];
         for await (const consumer of log.consumers())
           consumers.push({ ...consumer, left: Math.max(0, tail - consumer.position) });
-        await answer(consumers, (shown) => {
+        await printOutput(consumers, (shown) => {
           if (shown.length === 0) return `${name} has no consumers.`;
           const rows = shown.map((one) => [one.name, one.position, one.left, leaseText(one.lease)]);
           return table(["consumer", "position", "records left", "worker"], rows);
@@ -62,16 +62,16 @@ export const consumers = commandSet(
       example: "orders billing",
       takes: { log, name, yes },
       async run({ log, name, yes }) {
-        await confirm(`This deletes the consumer ${name} of ${log} with its position, for good.`, yes);
+        await askToConfirm(`This deletes the consumer ${name} of ${log} with its position, for good.`, yes);
         await connect().timberline.log(log).consumer(name).delete();
-        await answer({ name, deleted: true }, () => `Deleted ${name}.`);
+        await printOutput({ name, deleted: true }, () => `Deleted ${name}.`);
       },
     }),
   },
 );
 
 async function show(log: Log, consumer: ConsumerState): Promise<void> {
-  await answer(consumer, ({ name, position, lease }) => {
+  await printOutput(consumer, ({ name, position, lease }) => {
     const worker = lease === null ? "No worker has it." : `Its worker is ${leaseText(lease)}.`;
     return `${name} goes on at record ${position}. ${worker}`;
   });
@@ -81,4 +81,4 @@ async function show(log: Log, consumer: ConsumerState): Promise<void> {
 }
 
 const leaseText = (lease: ConsumerState["lease"]): string =>
-  lease === null ? "" : `${lease.holder}, until ${time(lease.until)}`;
+  lease === null ? "" : `${lease.holder}, until ${formatTime(lease.until)}`;

@@ -1,7 +1,7 @@
 import { argument, command, commandSet, globalOptions, option, secretFrom } from "../command.ts";
 import { type Contexts, contextNamed, readContexts, writeContexts } from "../connect.ts";
 import { misuse } from "../failure.ts";
-import { answer, table } from "../output.ts";
+import { printOutput, table } from "../output.ts";
 
 const saved = argument("<name>", "one of `context ls`");
 
@@ -62,7 +62,7 @@ async function listContexts({ current, contexts }: Contexts): Promise<void> {
     hasToken: token !== undefined,
     isCurrent: name === current,
   }));
-  await answer(listed, () => {
+  await printOutput(listed, () => {
     if (listed.length === 0) return "There are none. `timberline context add NAME --url URL` saves one.";
     const rows = listed.map(({ name, url, hasToken, isCurrent }) => [
       isCurrent ? "*" : "",

@@ -2,8 +2,8 @@ import { InvalidArgumentError } from "commander";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { isLocalVariable, variableNames } from "../../local/variables.ts";
 import { command, name, option, shardCount, whole } from "../command.ts";
-import { localData, projectFolder, targetOf } from "../connect.ts";
-import { Failure, misuse } from "../failure.ts";
+import { clusterAddressOf, LOCAL_DATA, projectFolder } from "../connect.ts";
+import { CliError, misuse } from "../failure.ts";
 import { say } from "../output.ts";
 import { ownDevCommand } from "../project.ts";
 
@@ -18,7 +18,7 @@ export const dev = command({
       "port on 127.0.0.1; 0: any free one (default: 8787, or a free one if that is in use)",
       whole(0, 65_535),
     ),
-    data: option("--data <DIR>", "the directory of the cluster's state", name, localData),
+    data: option("--data <DIR>", "the directory of the cluster's state", name, LOCAL_DATA),
     worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", name),
     path: option("--path <PATH>", "where that Worker mounts the API (default: /)", name),
     nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["1", "3", "5"]),
@@ -42,9 +42,9 @@ export const dev = command({
     ),
   },
   async run({ port = null, data, worker, path, nodes, shards, distant, auth = false, vars: given = {} }) {
-    const own = data === localData ? ownDevCommand(projectFolder()) : null;
+    const own = data === LOCAL_DATA ? ownDevCommand(projectFolder()) : null;
     if (own !== null)
-      throw new Failure(
+      throw new CliError(
         `This project's Worker contains its cluster: start it with \`${own}\`. For a second cluster, with other logs and without your routes, add --data with a new directory.`,
       );
     const vars: Vars = {
@@ -59,8 +59,8 @@ export const dev = command({
     if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)
       say("TIMBERLINE_ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
-    const { serve } = await import("../../local/serve.ts");
-    await serve({
+    const { serveLocally } = await import("../../local/serve.ts");
+    await serveLocally({
       worker: { entryPoint: worker, path },
       port,
       data,
@@ -74,7 +74,7 @@ export const dev = command({
 
 function isTarget(url: string): boolean {
   try {
-    return targetOf({}).url === url;
+    return clusterAddressOf({}).url === url;
   } catch {
     // Commands speak to another cluster of this project, and that cluster is stopped.
     return false;

@@ -3,11 +3,18 @@ import type { DeadLetter, DeadLetterOptions } from "../../../client/handler.ts";
 import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
 import { errorSummary, letterRange, replaySize } from "../../../client/wording/handlers.ts";
-import { count, distance, span, time, visible, visibleLines } from "../../../client/wording/text.ts";
+import {
+  count,
+  formatTime,
+  relativeTime,
+  span,
+  visible,
+  visibleLines,
+} from "../../../client/wording/text.ts";
 import { argument, command, commandSet, globalOptions, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";
-import { answer, confirm, pairs, table, write } from "../output.ts";
+import { askToConfirm, pairs, printOutput, table, writeOutput } from "../output.ts";
 
 const name = argument("<name>", "the name of the handler");
 const log = option("--log <LOG>", "only this log");
@@ -19,13 +26,13 @@ const selection = {
   all: option("--all", "the letters of all logs"),
 };
 
-// `answer` hides the line ends in its value. So the texts below take an error's lines from the original.
+// `printOutput` hides the line ends in its value. So the texts below take an error's lines from the original.
 export const handlers = commandSet("Show and control the functions that your Worker runs for new records.", {
   ls: command({
     about: "List the handlers, with their lag, dead letters and last error.",
     async run() {
       const all = await connect().timberline.handlers();
-      await answer(all, () => listText(all));
+      await printOutput(all, () => listText(all));
     },
   }),
 
@@ -35,7 +42,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
     takes: { name },
     async run({ name }) {
       const state = await connect().timberline.handler(name).get();
-      await answer(state, () => stateText(state));
+      await printOutput(state, () => stateText(state));
     },
   }),
 
@@ -45,7 +52,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
     takes: { name },
     async run({ name }) {
       await connect().timberline.handler(name).pause();
-      await answer({ name, paused: true }, () => `Paused ${name}.`);
+      await printOutput({ name, paused: true }, () => `Paused ${name}.`);
     },
   }),
 
@@ -55,7 +62,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
     takes: { name },
     async run({ name }) {
       await connect().timberline.handler(name).resume();
-      await answer({ name, paused: false }, () => `Resumed ${name}.`);
+      await printOutput({ name, paused: false }, () => `Resumed ${name}.`);
     },
   }),
 
@@ -82,10 +89,13 @@ export const handlers = commandSet("Show and control the functions that your Wor
         const maySkip = size.records === 0 && log !== undefined && (from ?? "earliest") !== "earliest";
         const outputs = emit ? "They emit their outputs again." : "They emit nothing.";
         const effect = maySkip ? "Unhandled records before that position are skipped." : outputs;
-        await confirm(`${name} will repeat ${replaySize(size)} of ${where}. ${effect}`, yes);
+        await askToConfirm(`${name} will repeat ${replaySize(size)} of ${where}. ${effect}`, yes);
       }
       const size = await handler.replay({ log, from, emit });
-      await answer({ name, ...size }, () => `Moved ${name}: it repeats ${replaySize(size)} of ${where}.`);
+      await printOutput(
+        { name, ...size },
+        () => `Moved ${name}: it repeats ${replaySize(size)} of ${where}.`,
+      );
     },
   }),
 
@@ -97,8 +107,9 @@ export const handlers = commandSet("Show and control the functions that your Wor
       const letters: DeadLetter[] = [];
       for await (const letter of connect().timberline.handler(name).deadLetters({ log }))
         letters.push(letter);
-      if (globalOptions.json) for (const letter of letters) await write(`${visible(letterJson(letter))}\n`);
-      else await write(`${lettersText(letters)}\n`);
+      if (globalOptions.json)
+        for (const letter of letters) await writeOutput(`${visible(letterJson(letter))}\n`);
+      else await writeOutput(`${lettersText(letters)}\n`);
     },
   }),
 
@@ -110,7 +121,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
       const options = selected(given);
       const retried = await connect().timberline.handler(name).retryDeadLetters(options);
       const text = `${name} will retry ${count(retried.count, "dead letter")}. A letter that fails stays open.`;
-      await answer({ name, ...retried }, () => text);
+      await printOutput({ name, ...retried }, () => text);
     },
   }),
 
@@ -121,9 +132,12 @@ export const handlers = commandSet("Show and control the functions that your Wor
     async run({ name, yes, ...given }) {
       const { log, seq } = selected(given);
       const which = seq === undefined ? "all dead letters" : `the dead letter for record ${seq}`;
-      await confirm(`This closes ${which} of ${name} in ${log ?? "all its logs"}, without a retry.`, yes);
+      await askToConfirm(
+        `This closes ${which} of ${name} in ${log ?? "all its logs"}, without a retry.`,
+        yes,
+      );
       const closed = await connect().timberline.handler(name).dismissDeadLetters({ log, seq });
-      await answer({ name, ...closed }, () => `Dismissed ${count(closed.count, "dead letter")}.`);
+      await printOutput({ name, ...closed }, () => `Dismissed ${count(closed.count, "dead letter")}.`);
     },
   }),
 
@@ -134,9 +148,12 @@ export const handlers = commandSet("Show and control the functions that your Wor
     async run({ name, yes }) {
       const handler = connect().timberline.handler(name);
       const { deadLetters } = await handler.get();
-      await confirm(`This deletes the positions of ${name}, and ${count(deadLetters, "dead letter")}.`, yes);
+      await askToConfirm(
+        `This deletes the positions of ${name}, and ${count(deadLetters, "dead letter")}.`,
+        yes,
+      );
       await handler.delete();
-      await answer({ name, deleted: true }, () => `Deleted the state of ${name}.`);
+      await printOutput({ name, deleted: true }, () => `Deleted the state of ${name}.`);
     },
   }),
 });
@@ -202,8 +219,8 @@ function stateText(state: HandlerState): string {
 }
 
 function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
-  const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${distance(retryAt)}`;
-  return `${log} waits at record ${seq}, after a failure at ${time(at)}. ${next}.\n${visibleLines(message)}`;
+  const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;
+  return `${log} waits at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n${visibleLines(message)}`;
 }
 
 function lettersText(letters: readonly DeadLetter[]): string {
@@ -211,7 +228,7 @@ function lettersText(letters: readonly DeadLetter[]): string {
   const rows = letters.map((letter) => [
     letter.log,
     letterRange(letter),
-    distance(letter.failedAt),
+    relativeTime(letter.failedAt),
     letter.attempts,
     errorSummary(letter.error),
   ]);

@@ -1,10 +1,10 @@
 import { misplacedText } from "../../../client/wording/settings.ts";
 import { argument, basePathOption, command, option, regionList } from "../command.ts";
-import { Failure } from "../failure.ts";
-import { answer, quoted, say, styled } from "../output.ts";
+import { CliError } from "../failure.ts";
+import { printOutput, quoted, say, styled } from "../output.ts";
 import { makeProject, packIfNeeded } from "../project.ts";
-import type { Change } from "../setup/draft.ts";
-import type { Finding } from "../setup/inspect.ts";
+import type { FileChange } from "../setup/draft.ts";
+import type { SetupFinding } from "../setup/inspect.ts";
 
 export const init = command({
   about: "Add Timberline to a Worker's project. Where there is none, make a new project.",
@@ -28,10 +28,10 @@ export const init = command({
     if (project === null) {
       const around = applicationAround(directory);
       if (around !== undefined)
-        throw new Failure(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
+        throw new CliError(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
       const files = makeProject(directory, { isDryRun, regions: regions?.join(",") });
-      if (isDryRun) await answer({ files }, () => `Would make a project: ${files.join(", ")}`);
-      else await answer({ directory }, () => newProjectText(directory) + regionsText(regions));
+      if (isDryRun) await printOutput({ files }, () => `Would make a project: ${files.join(", ")}`);
+      else await printOutput({ directory }, () => newProjectText(directory) + regionsText(regions));
       return;
     }
 
@@ -40,7 +40,7 @@ export const init = command({
     const obstacles = unfixed.filter(({ isWarning }) => !isWarning);
     if (obstacles.length > 0) {
       const headline = "Nothing was written. Change this by hand, and run `timberline init` again:";
-      throw new Failure([headline, ...obstacles.map(findingText)].join("\n\n"));
+      throw new CliError([headline, ...obstacles.map(findingText)].join("\n\n"));
     }
     const changes = draft.changes();
     if (!isDryRun) {
@@ -48,23 +48,24 @@ export const init = command({
       draft.save();
     }
     const report = { directory, path, isDryRun, changes, unfixed, ...describeEntry(project) };
-    await answer(report, () => reportText(report) + (project.hasTimberline ? "" : regionsText(regions)));
+    await printOutput(report, () => reportText(report) + (project.hasTimberline ? "" : regionsText(regions)));
   },
 });
 
 interface Report {
   readonly path: string;
   readonly isDryRun: boolean;
-  readonly changes: readonly Change[];
-  readonly unfixed: readonly Finding[];
+  readonly changes: readonly FileChange[];
+  readonly unfixed: readonly SetupFinding[];
   readonly entry: string;
   readonly usesHono: boolean;
   readonly isMounted: boolean;
 }
 
-const addsDependency = (changes: readonly Change[]) => changes.some(({ file }) => file === "package.json");
+const addsDependency = (changes: readonly FileChange[]) =>
+  changes.some(({ file }) => file === "package.json");
 
-const findingText = ({ file, lines }: Finding): string => `${file}: ${lines.join("\n  ")}`;
+const findingText = ({ file, lines }: SetupFinding): string => `${file}: ${lines.join("\n  ")}`;
 
 function reportText(report: Report): string {
   const { changes, unfixed, isDryRun } = report;
@@ -92,7 +93,7 @@ For that, set TIMBERLINE_REGIONS to one region before the first request, as \`in
 if its storage is lost or damaged. To grow to three regions later, use \`timberline members set\`.`;
 }
 
-function changeText({ file, diff }: Change): string {
+function changeText({ file, diff }: FileChange): string {
   const coloured = diff.map((line) => styled(line.startsWith("+") ? "green" : "red", line));
   return [styled("bold", file), ...coloured].join("\n");
 }

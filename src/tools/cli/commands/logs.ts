@@ -1,14 +1,14 @@
 import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
 import { retentionText, settingRows, signedPermissions } from "../../../client/wording/settings.ts";
-import { distance, size, time } from "../../../client/wording/text.ts";
+import { formatTime, relativeTime, size } from "../../../client/wording/text.ts";
 import type { Retention } from "../../../core/log/settings.ts";
 import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../core/log/settings.ts";
 import {
   argument,
+  type CommandParameter,
   command,
   commandSet,
   duration,
-  type Input,
   instant,
   log,
   option,
@@ -16,8 +16,8 @@ import {
   yes,
 } from "../command.ts";
 import { connect } from "../connect.ts";
-import { exitCodes, Failure, misuse } from "../failure.ts";
-import { answer, confirm, pairs, say } from "../output.ts";
+import { CliError, exitCodes, misuse } from "../failure.ts";
+import { askToConfirm, pairs, printOutput, say } from "../output.ts";
 
 const readers: Record<Setting["type"], ((text: string) => unknown) | undefined> = {
   count: whole(1),
@@ -29,7 +29,7 @@ const readers: Record<Setting["type"], ((text: string) => unknown) | undefined> 
   archive: undefined,
 };
 
-const settingFlags = mapSettings<{ [Key in keyof LogSettings]-?: Input<LogSettings[Key]> }>(
+const settingFlags = mapSettings<{ [Key in keyof LogSettings]-?: CommandParameter<LogSettings[Key]> }>(
   ({ flag, type }) => flag && option(...flag, readers[type]),
 );
 
@@ -54,7 +54,10 @@ export const logs = commandSet("List, create, change and delete logs.", {
         hasSome = true;
         // In a pipe a line must stay a name, so that the next program can use it.
         const tag = log.public && process.stdout.isTTY ? "  (public)" : "";
-        await answer(log, ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + tag);
+        await printOutput(
+          log,
+          ({ name }) => (sort === undefined ? name : `${reason(log, sort)}  ${name}`) + tag,
+        );
       }
       if (!hasSome)
         say(prefix === "" ? "There are no logs." : `There are no logs whose names begin with ${prefix}`);
@@ -97,13 +100,13 @@ export const logs = commandSet("List, create, change and delete logs.", {
       if (!found.created) assertHas(found, fixed);
       const kept = retentionText(found.retention);
       const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
-      if (mayDrop(found, retention)) await confirm(warning, yes);
+      if (mayDrop(found, retention)) await askToConfirm(warning, yes);
       if (given.public && !found.public && !found.created)
-        await confirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
+        await askToConfirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
       const now = Object.keys(all).every((key) => key in fixed) ? found : await log.create(all);
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
       const what = found.created ? "Created." : `It existed already.${before}`;
-      await answer({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
+      await printOutput({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
     },
   }),
 
@@ -111,7 +114,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
     about: "Show the state and the settings of a log.",
     example: "orders",
     takes: { log },
-    run: async ({ log }) => answer(await connect().timberline.log(log).describe(), logText),
+    run: async ({ log }) => printOutput(await connect().timberline.log(log).describe(), logText),
   }),
 
   fork: command({
@@ -123,7 +126,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
       until: option("--until <SEQ>", "only the records before this sequence number", whole()),
     },
     run: async ({ source, name, ...options }) =>
-      answer(await connect().timberline.log(source).fork(name, options), ({ created, tail }) =>
+      printOutput(await connect().timberline.log(source).fork(name, options), ({ created, tail }) =>
         created
           ? `${name} begins with the ${tail} records of ${source}.`
           : `${name} is this fork already. It ends at ${tail}.`,
@@ -135,9 +138,9 @@ export const logs = commandSet("List, create, change and delete logs.", {
     example: "orders-trial",
     takes: { log, yes },
     async run({ log, yes }) {
-      await confirm(`This deletes the log ${log} with all its records, for good.`, yes);
+      await askToConfirm(`This deletes the log ${log} with all its records, for good.`, yes);
       await connect().timberline.log(log).delete();
-      await answer({ name: log, deleted: true }, () => `Deleted ${log}.`);
+      await printOutput({ name: log, deleted: true }, () => `Deleted ${log}.`);
     },
   }),
 
@@ -146,9 +149,9 @@ export const logs = commandSet("List, create, change and delete logs.", {
     example: "orders 1000",
     takes: { log, before: argument("<seq>", "the first record that stays", whole()), yes },
     async run({ log, before, yes }) {
-      await confirm(`This drops all records of ${log} before ${before}, for good.`, yes);
+      await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
       const changed = await connect().timberline.log(log).trim(before);
-      await answer(changed, ({ earliest }) => `${log} begins at ${earliest} now.`);
+      await printOutput(changed, ({ earliest }) => `${log} begins at ${earliest} now.`);
     },
   }),
 
@@ -157,9 +160,9 @@ export const logs = commandSet("List, create, change and delete logs.", {
     example: "orders-2025",
     takes: { log, yes },
     async run({ log, yes }) {
-      await confirm(`This closes ${log} for good: it never takes another record.`, yes);
+      await askToConfirm(`This closes ${log} for good: it never takes another record.`, yes);
       const changed = await connect().timberline.log(log).close();
-      await answer(changed, ({ tail }) => `${log} is closed. It ends at ${tail}.`);
+      await printOutput(changed, ({ tail }) => `${log} is closed. It ends at ${tail}.`);
     },
   }),
 
@@ -173,7 +176,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
     },
     async run({ log, token = null, ...condition }) {
       const has = token === null ? "no fencing token" : `the fencing token ${token}`;
-      await answer(
+      await printOutput(
         await connect().timberline.log(log).fence(token, condition),
         () => `${log} has ${has} now.`,
       );
@@ -190,14 +193,14 @@ async function sorted(logs: AsyncIterable<LogDescription>, by: "size" | "change"
 
 /** The value by which a log was sorted. */
 const reason = ({ bytes, timestamp }: LogDescription, by: "size" | "change"): string =>
-  (by === "size" ? size(bytes) : distance(timestamp)).padStart(10);
+  (by === "size" ? size(bytes) : relativeTime(timestamp)).padStart(10);
 
 const hasBound = (rule: object): boolean => Object.values(rule).some((bound) => bound !== null);
 
 function assertHas(log: LogCreated, fixed: LogSettings): void {
   if (fixedKeys.every((key) => fixed[key] === undefined || fixed[key] === log[key])) return;
   const flags = fixedKeys.flatMap((key) => settingsTable[key].flag?.[0].split(" ", 1) ?? []);
-  throw new Failure(
+  throw new CliError(
     `Nothing was done: ${log.name} exists with other settings, and ${new Intl.ListFormat("en-GB").format(flags)} can't be changed.`,
     exitCodes.refused,
   );
@@ -218,8 +221,8 @@ function logText(log: LogDescription): string {
   return pairs({
     log: log.name,
     records: `${range} (${size(log.bytes)})`,
-    created: time(log.createdAt),
-    changed: time(log.timestamp),
+    created: formatTime(log.createdAt),
+    changed: formatTime(log.timestamp),
     restored:
       log.restored?.whole === false &&
       "not whole yet: it takes no records. Run the same restore or import again, or delete it",

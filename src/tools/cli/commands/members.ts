@@ -9,29 +9,29 @@ import type {
 } from "../../../client/cluster-status.ts";
 import { healthOf, shardsIn, toleranceText } from "../../../client/wording/health.ts";
 import { misplacedText } from "../../../client/wording/settings.ts";
-import { listOf } from "../../../client/wording/text.ts";
-import { assertWithin } from "../../../protocol/platform/placement.ts";
+import { formatList } from "../../../client/wording/text.ts";
+import { assertInJurisdiction } from "../../../protocol/platform/placement.ts";
 import {
   argument,
   command,
   commandSet,
+  REGION_HELP,
   region,
-  regionHelp,
   regionList,
   shardOption,
   whole,
 } from "../command.ts";
 import { connect } from "../connect.ts";
-import { Failure, misuse, sentenceOf } from "../failure.ts";
-import { answer, say } from "../output.ts";
+import { CliError, misuse, sentenceOf } from "../failure.ts";
+import { printOutput, say } from "../output.ts";
 
 /** The pause between two requests for the status while a command waits for a change, ms. */
-export const pollMs = 500;
+export const STATUS_POLL_MS = 500;
 
 export const members = commandSet("Add, remove and replace nodes while the cluster serves.", {
   add: command({
     about: "Add nodes. They receive the log, and count once they have all of it.",
-    notes: regionHelp,
+    notes: REGION_HELP,
     example: "apac oc",
     takes: { regions: argument("<regions...>", "where they live", region), shard: shardOption },
     run: ({ regions, shard }) => change(shard, () => ({ add: regions.map((region) => ({ region })) })),
@@ -46,7 +46,7 @@ export const members = commandSet("Add, remove and replace nodes while the clust
 
   replace: command({
     about: "Replace a node by a new one, whether it works or is lost.",
-    notes: regionHelp,
+    notes: REGION_HELP,
     example: "2 eeur",
     takes: {
       node: argument("<node>", "its number", whole(1)),
@@ -59,7 +59,7 @@ export const members = commandSet("Add, remove and replace nodes while the clust
 
   move: command({
     about: "Replace all nodes of a region by new ones in another region, whether they work or are lost.",
-    notes: `It does that in all shards of the cluster. After a failure, run it again.\n\n${regionHelp}`,
+    notes: `It does that in all shards of the cluster. After a failure, run it again.\n\n${REGION_HELP}`,
     example: "weur eeur",
     takes: {
       from: argument("<from>", "the region to leave", region),
@@ -70,17 +70,17 @@ export const members = commandSet("Add, remove and replace nodes while the clust
 
   set: command({
     about: "Give every shard one node in each of these regions, such as to grow from one region to three.",
-    notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${regionHelp}`,
+    notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${REGION_HELP}`,
     example: "weur,eeur,enam",
     takes: { regions: argument("<regions>", "an odd number of regions, separated by commas", regionList) },
     run: ({ regions }) => setRegions(regions),
   }),
 });
 
-/** The status of a cluster. Throws `Failure` at a limit of the account: it may last for hours, and each poll uses up more. */
-export async function statusOf(cluster: Cluster, shard?: string): Promise<ClusterStatus> {
+/** The status of a cluster. Throws `CliError` at a limit of the account: it may last for hours, and each poll uses up more. */
+export async function fetchClusterStatus(cluster: Cluster, shard?: string): Promise<ClusterStatus> {
   const status = await cluster.status({ shard });
-  if (status.accountLimit !== undefined) throw new Failure(healthOf(status).text);
+  if (status.accountLimit !== undefined) throw new CliError(healthOf(status).text);
   return status;
 }
 
@@ -98,7 +98,7 @@ async function change(
   changeOf: (status: ClusterStatus) => MembersChange,
 ): Promise<void> {
   const cluster = connect().timberline.cluster();
-  const status = await statusOf(cluster, shard);
+  const status = await fetchClusterStatus(cluster, shard);
   assertOneShard(status);
   const wanted = changeOf(status);
   say(misplacedText(wanted.add?.map(({ region }) => region) ?? []));
@@ -139,8 +139,8 @@ type Plan = (members: readonly ClusterMember[]) => Required<Pick<MembersChange, 
  */
 async function changeAllShards(regions: readonly Region[], unfinished: string, plan: Plan): Promise<void> {
   const cluster = connect().timberline.cluster();
-  const status = await statusOf(cluster);
-  assertWithin(
+  const status = await fetchClusterStatus(cluster);
+  assertInJurisdiction(
     { TIMBERLINE_JURISDICTION: status.jurisdiction ?? "" },
     regions,
     "The command",
@@ -163,20 +163,20 @@ async function changeAllShards(regions: readonly Region[], unfinished: string, p
   };
   const results = await Promise.allSettled(shardsIn(status).map(changeShard));
   const again = `Some shards ${unfinished}. Run the same command again: it does only what is left.`;
-  if (results.some((result) => result.status === "rejected")) throw new Failure(again);
-  const after = shardsIn(await statusOf(cluster));
+  if (results.some((result) => result.status === "rejected")) throw new CliError(again);
+  const after = shardsIn(await fetchClusterStatus(cluster));
   // A split takes the regions that its shard had when it began, and the new shard is listed only when it has
   // the logs.
   const missed = after
     .flatMap(({ id, split }) => [id, split?.into ?? id])
     .find((id) => !shardsIn(status).some((changed) => changed.id === id));
   if (missed !== undefined)
-    throw new Failure(
+    throw new CliError(
       `Shard ${missed} comes from a split, and ${unfinished}. Run the same command again when ` +
         "`timberline shards` lists it. If the split can't go on: `timberline shards cancel`.",
     );
   // A change also ends if a new node loses its storage, or somebody removes it.
-  if (!after.every(isDone)) throw new Failure(again);
+  if (!after.every(isDone)) throw new CliError(again);
 }
 
 type ShardState = Pick<ShardSummary, "configuration" | "members">;
@@ -203,7 +203,7 @@ async function applyChange(
   seen: ClusterConfiguration | null,
   wanted: MembersChange,
 ): Promise<void> {
-  if (seen === null) throw new Failure("No node answers. `timberline status` shows more.");
+  if (seen === null) throw new CliError("No node answers. `timberline status` shows more.");
   // With this condition the request can be repeated after a lost answer, and the members change only once.
   const { configuration, added } = await cluster.changeMembers(
     { ...wanted, expectedIndex: seen.index },
@@ -213,12 +213,12 @@ async function applyChange(
   const { configuration: final, members } = await untilStable(cluster, shard, configuration.index);
   const voters = members.filter(({ id }) => final.voters.includes(id));
   const text = `The voters are ${final.voters.join(", ")} now; ${toleranceText(voters)}.`;
-  await answer({ shard, configuration: final, added }, () => about(shard, text));
+  await printOutput({ shard, configuration: final, added }, () => about(shard, text));
 }
 
 function begunText(added: readonly number[]): string {
   const verb = added.length === 1 ? "receives" : "receive";
-  const more = added.length === 0 ? "" : ` ${listOf("Node", added.map(String))} ${verb} the log.`;
+  const more = added.length === 0 ? "" : ` ${formatList("Node", added.map(String))} ${verb} the log.`;
   return `The change has begun, and ends by itself: you may interrupt this.${more}`;
 }
 
@@ -228,17 +228,17 @@ function begunText(added: readonly number[]): string {
  */
 async function untilStable(cluster: Cluster, shard: string | undefined, from = 0) {
   for (;;) {
-    const { configuration, commitIndex, asleep, members } = await statusOf(cluster, shard);
+    const { configuration, commitIndex, asleep, members } = await fetchClusterStatus(cluster, shard);
     const isLastStep = configuration?.state === "stable" && configuration.index >= from;
     if (isLastStep && (asleep || configuration.index <= commitIndex)) return { configuration, members };
-    await setTimeout(pollMs);
+    await setTimeout(STATUS_POLL_MS);
   }
 }
 
 function regionOf({ members }: ClusterStatus, node: number): Region {
   const member = members.find(({ id }) => id === node);
   if (member !== undefined) return member.region as Region;
-  throw new Failure(`There is no node ${node}. The nodes are ${members.map(({ id }) => id).join(", ")}.`);
+  throw new CliError(`There is no node ${node}. The nodes are ${members.map(({ id }) => id).join(", ")}.`);
 }
 
 export const transfer = command({
@@ -254,8 +254,8 @@ export const transfer = command({
     const status = await cluster.status({ shard }).catch(() => null);
     if (status !== null) assertOneShard(status);
     if (status?.members.some(({ id, state }) => id === node && state !== "started"))
-      throw new Failure(`Node ${node} is down, so it can't lead. \`timberline status\` shows more.`);
+      throw new CliError(`Node ${node} is down, so it can't lead. \`timberline status\` shows more.`);
     const leadership = await cluster.transfer(node, { shard });
-    await answer(leadership, ({ leader, term }) => `Node ${leader} leads now, in term ${term}.`);
+    await printOutput(leadership, ({ leader, term }) => `Node ${leader} leads now, in term ${term}.`);
   },
 });

@@ -1,7 +1,7 @@
 import { count } from "../../../client/wording/text.ts";
 import { argument, command, option } from "../command.ts";
 import { connect } from "../connect.ts";
-import { answer, confirmByName, say } from "../output.ts";
+import { confirmByName, printOutput, say } from "../output.ts";
 
 export const purge = command({
   about: "Erase a cluster that this Worker served under an earlier name, and its archive.",
@@ -16,7 +16,7 @@ export const purge = command({
     const cluster = connect().timberline.cluster();
     say(`This erases the cluster ${name} with all its logs and its archive, for good. Backups stay.`);
     await confirmByName(name, confirm);
-    await answer(await cluster.purge(name), ({ shards, nodes, segments }) =>
+    await printOutput(await cluster.purge(name), ({ shards, nodes, segments }) =>
       nodes + segments === 0
         ? `Nothing was erased: there is no cluster ${name}, or it was purged before.`
         : `Erased ${name}: ${count(nodes, "node")} in ${count(shards.length, "shard")}, and ${count(segments, "segment")} of the archive.`,

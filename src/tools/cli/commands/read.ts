@@ -3,9 +3,9 @@ import { type LinesPage, linesPage, readLines, type Start } from "../../../clien
 import { command, globalOptions, log, option, position, whole } from "../command.ts";
 import { connect } from "../connect.ts";
 import { type OutputFormat, outputFormats, shown, writeOut } from "../files/write-out.ts";
-import { endWithReader, type Progress, say, withProgress, write } from "../output.ts";
+import { endWithReader, type ProgressReporter, say, withProgress, writeOutput } from "../output.ts";
 
-const pageRecords = 10_000;
+const PAGE_RECORDS = 10_000;
 
 export const output = option("-o, --output <FILE>", "write to a file");
 
@@ -33,7 +33,7 @@ export const read = command({
     output,
   },
   run({ log, format, output, limit = Infinity, ...range }) {
-    const options = { ...range, limit: Math.min(limit, pageRecords) };
+    const options = { ...range, limit: Math.min(limit, PAGE_RECORDS) };
     const pages = readLines(connect().connection, logPath(log, "records"), options);
     return writePages(pages, { format: globalOptions.json ? "json" : format, output }, limit, range.until);
   },
@@ -47,7 +47,7 @@ export function writePages(
   until = Infinity,
 ): Promise<void> {
   const isOnTerminal = output === undefined && process.stdout.isTTY;
-  async function* chunks(progress: Progress): AsyncGenerator<Buffer> {
+  async function* chunks(progress: ProgressReporter): AsyncGenerator<Buffer> {
     let done = 0;
     for await (const { records, next, tail } of pages) {
       yield shown(records.slice(0, limit - done), format, isOnTerminal);
@@ -85,14 +85,14 @@ export const tail = command({
       ? followLines(connection, path, from, allowMissing)
       : readLines(connection, path, { from, allowMissing });
     for await (const { records, closed } of pages) {
-      if (records.length > 0) await write(shown(records, chosen, process.stdout.isTTY));
+      if (records.length > 0) await writeOutput(shown(records, chosen, process.stdout.isTTY));
       if (follow && closed) say("The log is closed: no more records will come.");
     }
   },
 });
 
 /** Each page waits this long for the next record, ms. */
-const waitMs = 30_000;
+const WAIT_MS = 30_000;
 
 /** The records from a position on, and then each new one, until the log is closed. It waits through an outage of any length. */
 export async function* followLines(
@@ -108,7 +108,7 @@ export async function* followLines(
   while (!page.closed) {
     yield page;
     const consistency = page.isCrowded ? "cached" : "local";
-    page = await linesPage(patient, path, { from: page.next, waitMs, consistency, allowMissing });
+    page = await linesPage(patient, path, { from: page.next, waitMs: WAIT_MS, consistency, allowMissing });
   }
   yield page;
 }

@@ -2,59 +2,59 @@ import { setTimeout } from "node:timers/promises";
 import type { Cluster } from "../../../client/cluster.ts";
 import type { ShardSummary } from "../../../client/cluster-status.ts";
 import { healthOf, shardsIn } from "../../../client/wording/health.ts";
-import { progressIn, splitExplanation } from "../../../client/wording/splits.ts";
+import { progressIn, SPLIT_EXPLANATION } from "../../../client/wording/splits.ts";
 import { firstSlotOf, SLOTS } from "../../../core/log/slot.ts";
-import { argument, command, commandSet, shardId } from "../command.ts";
+import { argument, command, commandSet, parseShardId } from "../command.ts";
 import { connect } from "../connect.ts";
-import { Failure, misuse } from "../failure.ts";
-import { answer, say } from "../output.ts";
-import { pollMs, statusOf } from "./members.ts";
+import { CliError, misuse } from "../failure.ts";
+import { printOutput, say } from "../output.ts";
+import { fetchClusterStatus, STATUS_POLL_MS } from "./members.ts";
 import { shardsText, withSplits } from "./status.ts";
 
 const ls = command({
   about: "List the shards. `timberline shards` alone does the same.",
   async run() {
     const status = await connect().timberline.cluster().status();
-    await answer(shardsIn(status), (shards) => withSplits(shardsText(shards), shards));
+    await printOutput(shardsIn(status), (shards) => withSplits(shardsText(shards), shards));
   },
 });
 
 const split = command({
   about: "Split a shard in two, and wait until that is done.",
-  notes: splitExplanation,
+  notes: SPLIT_EXPLANATION,
   example: "8",
   takes: {
-    id: argument("[shard]", "its id; without it the shard with the largest share of the names", shardId),
+    id: argument("[shard]", "its id; without it the shard with the largest share of the names", parseShardId),
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
-    const shard = id ?? widest(shardsIn(await statusOf(cluster)));
+    const shard = id ?? widest(shardsIn(await fetchClusterStatus(cluster)));
     const { into } = await cluster.split({ shard });
     say(`The split of shard ${shard} has begun, and ends by itself: you may interrupt this.`);
     const shards = await untilOver(cluster, shard, into);
     if (!shards.some((one) => one.id === into))
-      throw new Failure(
+      throw new CliError(
         `The split was cancelled, and shard ${shard} keeps all its logs. Somebody asked for that, or a node made no progress. If \`timberline status\` says that all is well, try again.`,
       );
     const text = `Shard ${shard} has split, and the new shard ${into} has about half of its logs. There are ${shards.length} shards now.`;
-    await answer({ shard, into, shards: shards.length }, () => text);
+    await printOutput({ shard, into, shards: shards.length }, () => text);
   },
 });
 
 const cancel = command({
   about: "Cancel a split that still copies. The shard keeps all its logs.",
   takes: {
-    id: argument("[shard]", "the id of the shard that splits; needed only if several do", shardId),
+    id: argument("[shard]", "the id of the shard that splits; needed only if several do", parseShardId),
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
-    const status = await statusOf(cluster, id);
+    const status = await fetchClusterStatus(cluster, id);
     const open = shardsIn(status).flatMap(({ id: shard, split }) =>
       split?.step === "copying" ? { shard, ...split } : [],
     );
     const [first] = open;
     if (first === undefined)
-      throw new Failure(
+      throw new CliError(
         "No split can be cancelled now. Once the logs have moved, a split only goes forward.",
       );
     if (open.length > 1)
@@ -62,7 +62,7 @@ const cancel = command({
     const { shard, into } = first;
     await cluster.cancelSplit(into, { shard });
     const text = `The split is cancelled, and shard ${shard} keeps all its logs.`;
-    await answer({ shard, into }, () => text);
+    await printOutput({ shard, into }, () => text);
   },
 });
 
@@ -81,8 +81,8 @@ function widest(shards: readonly ShardSummary[]): string {
 
 /** Tells how a split goes on, until it is complete or cancelled. Returns the shards that the cluster has then. */
 async function untilOver(cluster: Cluster, shard: string, into: string): Promise<readonly ShardSummary[]> {
-  for (let told = ""; ; await setTimeout(pollMs)) {
-    const status = await statusOf(cluster);
+  for (let told = ""; ; await setTimeout(STATUS_POLL_MS)) {
+    const status = await fetchClusterStatus(cluster);
     const both = shardsIn(status).filter(({ id }) => id === shard || id === into);
     // Only a leader is certain to know the last step.
     const isOver = both.every(({ leader, split }) => leader !== null && split?.into !== into);

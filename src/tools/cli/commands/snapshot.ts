@@ -4,9 +4,9 @@ import { logPath } from "../../../client/connection.ts";
 import type { SnapshotSaved } from "../../../client/log.ts";
 import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { assertFile } from "../files/inputs.ts";
-import { answer, confirm } from "../output.ts";
+import { askToConfirm, printOutput } from "../output.ts";
 
 const contentTypes = { json: "application/json", text: "text/plain", bytes: "application/octet-stream" };
 
@@ -26,8 +26,8 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
       await assertFile(file);
       const bytes = await readFile(file);
       if (format !== "bytes" && !isUtf8(bytes))
-        throw new Failure(`${file} is not UTF-8: use --format bytes.`);
-      if (trim) await confirm(`This drops all records of ${log} before ${before}, for good.`, yes);
+        throw new CliError(`${file} is not UTF-8: use --format bytes.`);
+      if (trim) await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
       // The file goes as it is: parsing it would round large numbers.
       const saved = await connect().connection.json<SnapshotSaved>({
         method: "PUT",
@@ -37,7 +37,7 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
         headers: { "Content-Type": contentTypes[format] },
         body: bytes,
       });
-      await answer(saved, ({ before, stored }) =>
+      await printOutput(saved, ({ before, stored }) =>
         stored
           ? `Saved the state of ${log} before ${before}.`
           : `${log} keeps its snapshot before ${before}.`,
@@ -50,9 +50,12 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
     example: "cart",
     takes: { log, yes },
     async run({ log, yes }) {
-      await confirm(`This deletes the snapshot of ${log}, for good. Trimmed records don't come back.`, yes);
+      await askToConfirm(
+        `This deletes the snapshot of ${log}, for good. Trimmed records don't come back.`,
+        yes,
+      );
       await connect().timberline.log(log).deleteSnapshot();
-      await answer({ name: log, deleted: true }, () => `${log} has no snapshot now.`);
+      await printOutput({ name: log, deleted: true }, () => `${log} has no snapshot now.`);
     },
   }),
 });

@@ -8,7 +8,7 @@ import {
   hasOneNode,
   healthOf,
   replacementText,
-  type Subject,
+  type ShardWording,
   shardFacts,
   shardsIn,
   storageShare,
@@ -27,12 +27,12 @@ import { percent, span } from "../../../client/wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect, projectFolder } from "../connect.ts";
-import { exitCodes, Failure, sentenceOf } from "../failure.ts";
-import { answer, styled, table } from "../output.ts";
+import { CliError, exitCodes, sentenceOf } from "../failure.ts";
+import { printOutput, styled, table } from "../output.ts";
 import { handlerColumns, handlerRow } from "./handlers.ts";
 
 /** How often the nodes are asked, ms. */
-const everyMs = 1_000;
+const EVERY_MS = 1_000;
 
 const colours = { well: "green", warning: "yellow", down: "red" } as const;
 
@@ -49,10 +49,10 @@ export const status = command({
       const now = { index, at: performance.now() };
       const rate = before && Math.round(((now.index - before.index) * 1_000) / (now.at - before.at));
       if (watch && process.stdout.isTTY && !globalOptions.json) console.clear();
-      await answer(status, () => withSplits(statusText(status, rate), shardsIn(status)));
+      await printOutput(status, () => withSplits(statusText(status, rate), shardsIn(status)));
       if (!watch) return;
       before = now;
-      await setTimeout(everyMs);
+      await setTimeout(EVERY_MS);
     }
   },
 });
@@ -141,7 +141,7 @@ export const doctor = command({
 
 async function report(checks: AsyncIterable<Check>): Promise<void> {
   for await (const check of checks) {
-    await answer(check, checkText);
+    await printOutput(check, checkText);
     if (check.level === "down") process.exitCode = exitCodes.failed;
   }
 }
@@ -152,7 +152,8 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
   const { inspectProject } = await import("../setup/inspect.ts");
   const project = inspectProject(".", basePath) ?? inspectProject(projectFolder(), basePath);
   if (!isAsked && !project?.hasTimberline) return;
-  if (project === null) throw new Failure("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
+  if (project === null)
+    throw new CliError("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
   const what = "files";
   if (project.findings.length === 0)
     yield { what, ...well(`${project.file} has all that Timberline needs.`) };
@@ -171,8 +172,8 @@ interface Check extends Health {
 }
 
 /** The clock difference that the server allows when it checks a token, ms. */
-const clockMsMax = 5_000;
-const answerMs = 10_000;
+const CLOCK_MS_MAX = 5_000;
+const ANSWER_MS = 10_000;
 
 /** Looks at a deployment from outside, and changes nothing. If nothing answers, there is only one finding. */
 export async function* checksOf(client: Client, version: string): AsyncGenerator<Check> {
@@ -194,14 +195,14 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
 /** Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless Timberline answers. */
 async function serviceAt({ target: { url } }: Client) {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
-  const response = await fetch(health, { signal: AbortSignal.timeout(answerMs) }).catch((error: unknown) => {
+  const response = await fetch(health, { signal: AbortSignal.timeout(ANSWER_MS) }).catch((error: unknown) => {
     throw unreachable(url, error);
   });
   const limit = workerLimitIn({ status: response.status, text: await response.clone().text() });
-  if (limit !== null) throw new Failure(limit.detail);
+  if (limit !== null) throw new CliError(limit.detail);
   const { name, version } = Object(await response.json().catch(() => null));
   if (name === "timberline") return { version: String(version), date: response.headers.get("Date") };
-  throw new Failure(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
+  throw new CliError(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
 }
 
 function versionCheck(theirs: string, own: string): Health {
@@ -211,7 +212,7 @@ function versionCheck(theirs: string, own: string): Health {
 
 /** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only whole seconds. */
 function clockCheck(aheadMs: number): Health {
-  if (Math.abs(aheadMs) <= clockMsMax) return well("This machine's clock is right.");
+  if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return well("This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
   const text = `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. Tokens that it makes may be refused: set it.`;
   return warning(text);
@@ -225,8 +226,8 @@ function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check>
   yield { what: "leader", ...(wrong ?? well("The leader's clock agrees with this machine's.")) };
 }
 
-function wrongClock(aheadMs: number, { flag }: Subject): Health | null {
-  if (Math.abs(aheadMs) <= clockMsMax) return null;
+function wrongClock(aheadMs: number, { flag }: ShardWording): Health | null {
+  if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return null;
   const way = aheadMs > 0 ? "ahead of" : "behind";
   const text = `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer${flag}\`).`;
   return warning(text);
@@ -274,7 +275,7 @@ function regionCheck(status: ClusterStatus): Health {
 const hasOneRegion = ({ members }: ShardSummary): boolean =>
   new Set(members.map(({ region }) => region)).size === 1;
 
-function wrongRegions({ members }: ShardSummary, { flag }: Subject): Health | null {
+function wrongRegions({ members }: ShardSummary, { flag }: ShardWording): Health | null {
   const regions = members.map(({ region }) => region);
   const replace = ({ id }: ClusterMember) => `\`timberline members replace ${id} REGION${flag}\``;
   const misplaced = members.find(({ region }) => region in elsewhere);

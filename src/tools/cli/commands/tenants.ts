@@ -18,9 +18,9 @@ import {
   secretFrom,
   whole,
 } from "../command.ts";
-import { connect, targetOf } from "../connect.ts";
-import { Failure, misuse } from "../failure.ts";
-import { answer, say, table } from "../output.ts";
+import { clusterAddressOf, connect } from "../connect.ts";
+import { CliError, misuse } from "../failure.ts";
+import { printOutput, say, table } from "../output.ts";
 
 const prefix = argument("<prefix>", "the prefix of the tenant's tokens", name);
 
@@ -47,7 +47,7 @@ export const tenants = commandSet(
       async run() {
         const all: Tenant[] = [];
         for await (const tenant of connect().timberline.cluster().tenants()) all.push(tenant);
-        await answer(all, tableOf);
+        await printOutput(all, tableOf);
       },
     }),
 
@@ -56,7 +56,7 @@ export const tenants = commandSet(
       example: "acme/",
       takes: { prefix },
       run: async ({ prefix }) =>
-        answer(await connect().timberline.cluster().tenant(prefix), (tenant) => tableOf([tenant])),
+        printOutput(await connect().timberline.cluster().tenant(prefix), (tenant) => tableOf([tenant])),
     }),
 
     limit: command({
@@ -69,7 +69,7 @@ export const tenants = commandSet(
         if (changed === null) throw misuse("Name a limit, such as --max-logs 100.");
         const cluster = connect().timberline.cluster();
         const limits = await cluster.limit(prefix, { ...(await cluster.tenant(prefix)).limits, ...changed });
-        await answer(limits, () => `The limits of ${prefix} are now: ${limitsText(limits) || "none"}.`);
+        await printOutput(limits, () => `The limits of ${prefix} are now: ${limitsText(limits) || "none"}.`);
       },
     }),
   },
@@ -82,7 +82,7 @@ const tableOf = (tenants: readonly Tenant[]): string =>
   );
 
 /** HS256 needs a key of this length (RFC 7518 §3.2), bytes. */
-const secretBytesMin = 32;
+const SECRET_BYTES_MIN = 32;
 
 export const token = commandSet("Make signed tokens, and see what one allows.", {
   create: command({
@@ -113,7 +113,7 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
       const permissions = { actions, prefix, expiresAt, ...(limits && { limits }) };
       // Standard output has only the token, so a shell can capture it.
       if (!globalOptions.json) say(permissionsText(permissions));
-      await answer({ token: signed, ...permissions }, () => signed);
+      await printOutput({ token: signed, ...permissions }, () => signed);
     },
   }),
 
@@ -122,15 +122,15 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
     example: "--token-stdin < token.txt",
     takes: { stdin: option("--token-stdin", "read it from the standard input") },
     async run({ stdin }) {
-      const token = await secretFrom(targetOf(globalOptions).token, stdin);
+      const token = await secretFrom(clusterAddressOf(globalOptions).token, stdin);
       if (token === undefined)
-        throw new Failure("There is no token: set TIMBERLINE_TOKEN, or use --token-stdin.");
+        throw new CliError("There is no token: set TIMBERLINE_TOKEN, or use --token-stdin.");
       const permissions = signedPermissions(token);
       if (permissions === null)
-        throw new Failure(
+        throw new CliError(
           "This is not a signed token with permissions. The admin token may do everything, and never expires.",
         );
-      await answer(permissions, permissionsText);
+      await printOutput(permissions, permissionsText);
     },
   }),
 });
@@ -138,12 +138,12 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
 async function keyFrom(secretStdin: true | undefined): Promise<Uint8Array> {
   const secret = await secretFrom(process.env.TIMBERLINE_JWT_SECRET, secretStdin);
   if (secret === undefined)
-    throw new Failure(
+    throw new CliError(
       "The secret is missing: set TIMBERLINE_JWT_SECRET to the same value as in the deployment, or use --secret-stdin.",
     );
-  if (Buffer.byteLength(secret) < secretBytesMin)
-    throw new Failure(
-      `The secret can be guessed: it has less than ${secretBytesMin} characters. \`openssl rand -hex 32\` makes a good one.`,
+  if (Buffer.byteLength(secret) < SECRET_BYTES_MIN)
+    throw new CliError(
+      `The secret can be guessed: it has less than ${SECRET_BYTES_MIN} characters. \`openssl rand -hex 32\` makes a good one.`,
     );
   return new TextEncoder().encode(secret);
 }

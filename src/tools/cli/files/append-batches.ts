@@ -1,10 +1,10 @@
-import { type AppendTerms, appendBatch, type ProducerBatch } from "../../../client/appending.ts";
+import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client/appending.ts";
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
 import { readLines } from "../../../client/reading.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { say } from "../output.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
@@ -36,7 +36,7 @@ export interface Total {
   readonly closed: boolean;
 }
 
-export const nothing: Total = { records: 0, duplicates: 0, start: null, end: null, closed: false };
+export const emptyTotal: Total = { records: 0, duplicates: 0, start: null, end: null, closed: false };
 
 interface Batch {
   readonly records: readonly string[];
@@ -53,7 +53,7 @@ export async function* appendBatches(
   target: AppendTarget,
   isLive = false,
 ): AsyncGenerator<Total> {
-  let total = nothing;
+  let total = emptyTotal;
   let batch = { id: target.id, epoch: 0, seq: 0 };
   let storedAt: number | undefined;
   for await (const { records, isLast } of batches) {
@@ -71,7 +71,7 @@ export async function* appendBatches(
     total = {
       records: total.records + records.length,
       duplicates: total.duplicates + (duplicate ? records.length : 0),
-      start: total === nothing ? start : total.start,
+      start: total === emptyTotal ? start : total.start,
       end,
       closed,
     };
@@ -84,7 +84,7 @@ export async function* appendBatches(
 async function assertSameLog({ connection, log }: AppendTarget, storedAt: number): Promise<void> {
   const { createdAt } = await connection.ask<LogDescription>("GET", logPath(log));
   if (createdAt > storedAt)
-    throw new Failure(`${log} was deleted and created again. The new log lacks the earlier records.`);
+    throw new CliError(`${log} was deleted and created again. The new log lacks the earlier records.`);
 }
 
 /** Where a batch is, and whether an earlier run had appended it. */
@@ -95,7 +95,7 @@ type BatchPosition = Pick<Total, "start" | "end" | "closed"> & {
 
 async function appendOnce(
   records: readonly string[],
-  batch: ProducerBatch,
+  batch: BatchNumber,
   target: AppendTarget,
 ): Promise<BatchPosition> {
   const { connection, log, id, onCreated, ...options } = target;
@@ -105,7 +105,7 @@ async function appendOnce(
     if (created) onCreated?.();
     // A duplicate gets the positions of the first attempt, which may have had other records.
     if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
-      throw new Failure(
+      throw new CliError(
         `An append with the id ${id} has stored other records before. To go on with them, give the same input. For a new input, change --id or leave it out.`,
       );
     return position;

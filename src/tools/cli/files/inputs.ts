@@ -2,8 +2,8 @@ import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { PassThrough } from "node:stream";
 import { BATCH_BYTES_MAX } from "../../../core/log/limits.ts";
-import { Failure } from "../failure.ts";
-import { type InputFormat, type Outgoing, recordsOf } from "./records.ts";
+import { CliError } from "../failure.ts";
+import { type InputFormat, inputRecords, type Outgoing } from "./records.ts";
 
 /** Something to append: a file, or a stream that can be read only once. */
 export interface Input {
@@ -20,21 +20,23 @@ export async function inputsOf(paths: readonly string[]): Promise<readonly Input
   return paths.length === 0 ? [standardInput] : Promise.all(paths.map(inputOf));
 }
 
-/** Throws `Failure` if the path does not exist, or is a directory. */
+/** Throws `CliError` if the path does not exist, or is a directory. */
 export async function assertFile(path: string): Promise<Stats> {
   const found = await stat(path).catch(() => null);
-  if (found === null) throw new Failure(`There is no file ${path}.`);
-  if (found.isDirectory()) throw new Failure(`${path} is a directory: name its files.`);
+  if (found === null) throw new CliError(`There is no file ${path}.`);
+  if (found.isDirectory()) throw new CliError(`${path} is a directory: name its files.`);
   return found;
 }
 
-/** Throws `Failure` if the input can be read only once, like a pipe. */
+/** Throws `CliError` if the input can be read only once, like a pipe. */
 export async function assertRegularFile(path: string): Promise<void> {
   if (path !== "-" && (await assertFile(path)).isFile()) return;
-  throw new Failure("This reads its input more than once, so it needs a file: write the input to one first.");
+  throw new CliError(
+    "This reads its input more than once, so it needs a file: write the input to one first.",
+  );
 }
 
-/** The records of all inputs, in order. Throws a `Failure` that names the input, or the signal's reason. */
+/** The records of all inputs, in order. Throws a `CliError` that names the input, or the signal's reason. */
 export async function* recordsIn(
   inputs: readonly Input[],
   format: InputFormat,
@@ -42,10 +44,10 @@ export async function* recordsIn(
 ): AsyncGenerator<readonly Outgoing[]> {
   for (const input of inputs) {
     try {
-      yield* recordsOf(chunksOf(input, signal), format);
+      yield* inputRecords(chunksOf(input, signal), format);
     } catch (error) {
       signal?.throwIfAborted();
-      throw error instanceof Failure ? new Failure(`${input.name}: ${error.message}`) : error;
+      throw error instanceof CliError ? new CliError(`${input.name}: ${error.message}`) : error;
     }
   }
 }
@@ -61,7 +63,7 @@ export async function countRecords(files: readonly Input[], format: InputFormat)
  * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe, and that end can
  * arrive before the signal. It must not look like the end of a complete input, which would close the log.
  */
-const endDelayMs = 100;
+const END_DELAY_MS = 100;
 
 /** The bytes of an input. What a pipe brings while a batch is in flight is gathered for the next batch. */
 function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
@@ -73,6 +75,6 @@ function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
     source.destroy();
     gathering.destroy();
   });
-  source.on("end", () => setTimeout(() => gathering.end(), endDelayMs));
+  source.on("end", () => setTimeout(() => gathering.end(), END_DELAY_MS));
   return source.pipe(gathering, { end: false });
 }

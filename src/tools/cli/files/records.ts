@@ -3,13 +3,13 @@ import { RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import {
   blanksEnd,
   JSON_DEPTH_MAX,
-  none,
+  NONE,
   type ScannedObject,
   scanRecord,
-  unscannable,
+  UNSCANNABLE,
   valueEnd,
 } from "../../../protocol/http/json-scanner.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 
 /** What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a whole file. */
 export const inputFormats = ["lines", "json", "records", "file"] as const;
@@ -41,16 +41,16 @@ export interface RecordLine {
 
 /** The header of a record whose input did not end with a newline. `read` adds no newline after such a record. */
 const lineEnd = { name: "line-end", none: "none" };
-const lineEndBytes = lineEnd.name.length + lineEnd.none.length;
+const LINE_END_BYTES = lineEnd.name.length + lineEnd.none.length;
 const newline = Buffer.from("\n");
 
-const asLines = " With --format lines each line is stored as it is.";
+const AS_LINES = " With --format lines each line is stored as it is.";
 
 /** The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has headers too. */
-export const writtenBytesMax = 8 * RECORD_BYTES_MAX;
+export const WRITTEN_BYTES_MAX = 8 * RECORD_BYTES_MAX;
 
-/** The records of an input, chunk by chunk. Throws `Failure` for input that can't be a record. */
-export async function* recordsOf(
+/** The records of an input, chunk by chunk. Throws `CliError` for input that can't be a record. */
+export async function* inputRecords(
   chunks: AsyncIterable<Buffer>,
   format: InputFormat,
 ): AsyncGenerator<readonly Outgoing[]> {
@@ -59,7 +59,7 @@ export async function* recordsOf(
     return;
   }
   const encode = { lines: bytesRecord, json: jsonRecord, records: sameRecord }[format];
-  for await (const lines of linesOf(chunks, format === "records" ? writtenBytesMax : RECORD_BYTES_MAX))
+  for await (const lines of linesOf(chunks, format === "records" ? WRITTEN_BYTES_MAX : RECORD_BYTES_MAX))
     yield (format === "lines" ? lines : jsonLines(lines)).map(encode);
 }
 
@@ -73,7 +73,7 @@ export function bytesIn(line: string): Buffer {
 /** A record of text if the bytes are valid UTF-8, or else of base64. */
 function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
   const content = isUtf8(bytes) ? { data: bytes.toString("utf8") } : { base64: bytes.toString("base64") };
-  const size = bytes.length + lineEndBytes;
+  const size = bytes.length + LINE_END_BYTES;
   if (!isTerminated && size <= RECORD_BYTES_MAX)
     return { text: JSON.stringify({ ...content, headers: { [lineEnd.name]: lineEnd.none } }), bytes: size };
   return { text: JSON.stringify(content), bytes: bytes.length, gainsNewline: !isTerminated };
@@ -81,41 +81,41 @@ function bytesRecord({ bytes, isTerminated }: Omit<Line, "number">): Outgoing {
 
 /** A record of a JSON value, which keeps its text. */
 function jsonRecord(line: Line): Outgoing {
-  parsed(line, asLines);
+  parsed(line, AS_LINES);
   return { text: `{"json":${line.bytes}}`, bytes: line.bytes.length };
 }
 
 /** A copy of a record that `read --json` wrote. It gets a new position and a new time. */
 function sameRecord(line: Line): Outgoing {
-  const { data, base64, headers } = Object(parsedRecord(line, asLines)) as Readonly<Record<string, unknown>>;
+  const { data, base64, headers } = Object(parsedRecord(line, AS_LINES)) as Readonly<Record<string, unknown>>;
   const json = memberText(line, "json");
   if (Number(json !== null) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
-    throw new Failure(
+    throw new CliError(
       `Line ${line.number} is not a record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
     );
   if (typeof (data ?? base64 ?? "") !== "string")
-    throw new Failure(`Line ${line.number} is not a record: data and base64 are texts.`);
+    throw new CliError(`Line ${line.number} is not a record: data and base64 are texts.`);
   const rest = JSON.stringify({ data, base64, headers });
   const text = json === null ? rest : `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`;
   return { text, bytes: line.bytes.length };
 }
 
-/** The JSON value of a line. Throws `Failure`, which ends with `advice`. */
+/** The JSON value of a line. Throws `CliError`, which ends with `advice`. */
 function parsed({ bytes, number }: Line, advice: string): unknown {
-  if (!isUtf8(bytes)) throw new Failure(`Line ${number} is not UTF-8, as JSON must be.${advice}`);
+  if (!isUtf8(bytes)) throw new CliError(`Line ${number} is not UTF-8, as JSON must be.${advice}`);
   let value: unknown;
   try {
     value = JSON.parse(String(bytes));
   } catch (error) {
-    throw new Failure(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
+    throw new CliError(`Line ${number} is not JSON: ${(error as Error).message}.${advice}`);
   }
   // A record adds one level of nesting around its value.
-  if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === none)
-    throw new Failure(`Line ${number} ${unscannable}.${advice}`);
+  if (valueEnd(bytes, blanksEnd(bytes, 0), JSON_DEPTH_MAX + 1) === NONE)
+    throw new CliError(`Line ${number} ${UNSCANNABLE}.${advice}`);
   return value;
 }
 
-/** The JSON value of a line that is a record. Throws `Failure`, also for a repeated name, because one value would be lost. */
+/** The JSON value of a line that is a record. Throws `CliError`, also for a repeated name, because one value would be lost. */
 export function parsedRecord(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
   scanned(line);
@@ -131,13 +131,13 @@ export function memberText(line: Line, name: string): string | null {
 /** The value of `json` in a record that the server has sent. */
 function jsonIn(line: string): Uint8Array | string {
   const record = scanRecord(Buffer.from(line));
-  if (typeof record === "string") throw new Failure(`A record ${record}.`);
+  if (typeof record === "string") throw new CliError(`A record ${record}.`);
   return record.member("json") ?? "";
 }
 
 function scanned({ bytes, number }: Line): ScannedObject {
   const record = scanRecord(bytes);
-  if (typeof record === "string") throw new Failure(`Line ${number} ${record}.`);
+  if (typeof record === "string") throw new CliError(`Line ${number} ${record}.`);
   return record;
 }
 
@@ -159,7 +159,7 @@ async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
   for await (const chunk of chunks) {
     length += chunk.length;
     if (length > RECORD_BYTES_MAX)
-      throw new Failure(
+      throw new CliError(
         `It has more than ${RECORD_BYTES_MAX} bytes, too many for one record. With --format lines each line is a record.`,
       );
     parts.push(chunk);
@@ -167,7 +167,7 @@ async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-const lineFeed = 0x0a;
+const LINE_FEED = 0x0a;
 
 /** One line of an input. */
 export interface Line {
@@ -181,7 +181,7 @@ export interface Line {
 
 /**
  * Splits bytes into lines, and gives the lines that each chunk completes. It needs memory only for a chunk and the longest line.
- * Throws `Failure` for a line of more than `bytesMax` bytes, before all of it has been read.
+ * Throws `CliError` for a line of more than `bytesMax` bytes, before all of it has been read.
  */
 export async function* linesOf(
   chunks: AsyncIterable<Buffer>,
@@ -193,7 +193,7 @@ export async function* linesOf(
   const take = (part: Buffer): void => {
     length += part.length;
     if (length > bytesMax)
-      throw new Failure(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
+      throw new CliError(`Line ${number} is longer than a record may be (${bytesMax} bytes).`);
     rest.push(part);
   };
   const end = (isTerminated: boolean): Line => {
@@ -206,7 +206,7 @@ export async function* linesOf(
   for await (const chunk of chunks) {
     const lines: Line[] = [];
     let start = 0;
-    for (let at = chunk.indexOf(lineFeed); at !== -1; at = chunk.indexOf(lineFeed, start)) {
+    for (let at = chunk.indexOf(LINE_FEED); at !== -1; at = chunk.indexOf(LINE_FEED, start)) {
       take(chunk.subarray(start, at));
       lines.push(end(true));
       start = at + 1;

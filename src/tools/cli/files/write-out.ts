@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { visible, visibleLines } from "../../../client/wording/text.ts";
-import { Failure } from "../failure.ts";
+import { CliError } from "../failure.ts";
 import { styled } from "../output.ts";
 import { bytesIn, type RecordLine } from "./records.ts";
 
@@ -61,9 +61,9 @@ function withPosition(line: string, isOnTerminal: boolean): readonly Buffer[] {
   return [Buffer.from(`${position}  `), bytes, Buffer.from(end)];
 }
 
-/** Throws `Failure` if a new file can't be at `path`, because its directory is missing. */
+/** Throws `CliError` if a new file can't be at `path`, because its directory is missing. */
 export async function assertDirectoryOf(path: string): Promise<void> {
   const directory = dirname(path);
   const found = await stat(directory).catch(() => null);
-  if (!found?.isDirectory()) throw new Failure(`There is no directory ${directory}.`);
+  if (!found?.isDirectory()) throw new CliError(`There is no directory ${directory}.`);
 }

@@ -6,16 +6,16 @@ import type { Work } from "../cost.ts";
 
 /** The codes by which Cloudflare's API says that a Worker or a subdomain does not exist. */
 const notFoundCodes = [10_007, 10_090];
-const requestTimeoutMs = 30_000;
-const namespacesOfPage = 1_000;
+const REQUEST_TIMEOUT_MS = 30_000;
+const NAMESPACES_OF_PAGE = 1_000;
 
 /**
  * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when they are complete.
  */
-const stableMs = 75_000;
-const analyticsTimeoutMs = 450_000;
+const STABLE_MS = 75_000;
+const ANALYTICS_TIMEOUT_MS = 450_000;
 
-interface Answer<T> {
+interface ApiEnvelope<T> {
   readonly result?: T;
   readonly data?: T;
   readonly errors?: readonly { readonly code?: number; readonly message: string }[] | null;
@@ -34,7 +34,7 @@ interface Analytics {
 }
 
 /** Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the sources. */
-export class Account {
+export class CloudflareApi {
   readonly #id: string;
   readonly #headers: Readonly<Record<string, string>>;
 
@@ -57,26 +57,26 @@ export class Account {
   async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
     const namespace = await this.#nodesOf(worker);
     let before: Work | null = null;
-    for (let waitedMs = 0; ; waitedMs += stableMs) {
+    for (let waitedMs = 0; ; waitedMs += STABLE_MS) {
       const work = await this.#counted(worker, namespace);
       // Each of these requests has written a row.
       if (Math.min(work.requests, work.rows) >= requests && isDeepStrictEqual(work, before)) return work;
-      if (waitedMs >= analyticsTimeoutMs)
+      if (waitedMs >= ANALYTICS_TIMEOUT_MS)
         throw new Error(`The analytics were not complete after ${span(waitedMs)}.`);
       before = work;
-      await pause(stableMs, signal);
+      await pause(STABLE_MS, signal);
     }
   }
 
   async #nodesOf(worker: string): Promise<string> {
     for (let page = 1; ; page += 1) {
-      const path = `durable_objects/namespaces?per_page=${namespacesOfPage}&page=${page}`;
+      const path = `durable_objects/namespaces?per_page=${NAMESPACES_OF_PAGE}&page=${page}`;
       const listed = (await this.#get<readonly Namespace[]>(path)) ?? [];
       const found = listed.find(
         (one) => one.script === worker && one.class === trialObjects.TIMBERLINE_NODES,
       );
       if (found !== undefined) return found.id;
-      if (listed.length < namespacesOfPage)
+      if (listed.length < NAMESPACES_OF_PAGE)
         throw new Error("Cloudflare does not list the objects of the Worker.");
     }
   }
@@ -114,9 +114,9 @@ export class Account {
     const response = await fetch(`${base}/${path}`, {
       ...init,
       headers,
-      signal: AbortSignal.timeout(requestTimeoutMs),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
-    const { result, data, errors } = (await response.json().catch(() => ({}))) as Answer<T>;
+    const { result, data, errors } = (await response.json().catch(() => ({}))) as ApiEnvelope<T>;
     const [error] = errors ?? [];
     if (notFoundCodes.includes(error?.code ?? 0)) return null;
     const value = result ?? data;

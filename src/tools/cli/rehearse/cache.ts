@@ -3,23 +3,23 @@ import { span } from "../../../client/wording/text.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
 /** A little more than the two seconds that a cached read may be old, ms. */
-const staleMs = 2_500;
+const STALE_MS = 2_500;
 /** A slow append outlasts the cached page, so one miss proves nothing. */
-const attemptsMax = 5;
+const ATTEMPTS_MAX = 5;
 
 /** Checks that the cache keeps a page, and not for too long. A read that lacks an acknowledged record came from the cache. */
 export async function cache({ client, signal }: Trial): Promise<readonly Finding[]> {
   const log = client.log("cache");
   await log.create({}, { signal });
   const cachedTail = async () => (await log.page({ consistency: "cached", signal })).tail;
-  for (let tail = 1; tail <= attemptsMax; tail += 1) {
+  for (let tail = 1; tail <= ATTEMPTS_MAX; tail += 1) {
     await cachedTail();
     await log.append({ data: "x" }, { signal });
     if ((await cachedTail()) === tail) continue;
-    await pause(staleMs, signal);
+    await pause(STALE_MS, signal);
     const isFresh = (await cachedTail()) === tail;
-    const result = `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(staleMs)} later`;
+    const result = `kept a page, and ${isFresh ? "no longer" : "still"} served it ${span(STALE_MS)} later`;
     return [checked("cache", isFresh, result)];
   }
-  return [checked("cache", false, `kept none of ${attemptsMax} pages`)];
+  return [checked("cache", false, `kept none of ${ATTEMPTS_MAX} pages`)];
 }

@@ -1,18 +1,18 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { randomId } from "../../../client/appending.ts";
-import { backoffMs, pause, within } from "../../../client/pause.ts";
-import { compatibilityDate, howToInstall } from "../../local/manifest.ts";
+import { backoffMs, pause, unlessAborted } from "../../../client/pause.ts";
+import { COMPATIBILITY_DATE, howToInstall } from "../../local/manifest.ts";
 import { bearer } from "../../local/requests.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost.ts";
-import { describeError, Failure } from "../failure.ts";
+import { CliError, describeError } from "../failure.ts";
 import { say } from "../output.ts";
-import { Account } from "./account.ts";
-import { type Deployment, findTool, runTool, type Secrets, type TrialWorker } from "./trial.ts";
+import { CloudflareApi } from "./account.ts";
+import { type Deployment, findTool, runExecutable, type Secrets, type TrialWorker } from "./trial.ts";
 
-const wranglerTimeoutMs = 300_000;
-const removalAttempts = 3;
+const WRANGLER_TIMEOUT_MS = 300_000;
+const REMOVAL_ATTEMPTS = 3;
 
 /** The variables that would make wrangler deploy under another name. */
 const renaming = /^(WRANGLER_CI_|CLOUDFLARE_ENV$)/i;
@@ -48,7 +48,7 @@ export class CloudflareDeployment implements Deployment {
     const [account, other] = accounts.filter(({ id }) => !wanted || id === wanted);
     if (account === undefined || other !== undefined) {
       const all = accounts.map(({ id, name }) => `${id} (${name})`).join(", ");
-      throw new Failure(`Set CLOUDFLARE_ACCOUNT_ID to one of your accounts: ${all}.`);
+      throw new CliError(`Set CLOUDFLARE_ACCOUNT_ID to one of your accounts: ${all}.`);
     }
     if (email) this.#secrets.keep(email);
     this.#accountId = this.#secrets.keep(account.id);
@@ -83,7 +83,7 @@ export class CloudflareDeployment implements Deployment {
   }
 
   async billed(requests: number, signal: AbortSignal): Promise<Work> {
-    return within((await this.#account()).billed(this.name, requests, signal), signal);
+    return unlessAborted((await this.#account()).billed(this.name, requests, signal), signal);
   }
 
   async close(): Promise<void> {
@@ -96,7 +96,7 @@ export class CloudflareDeployment implements Deployment {
         this.#mayExist = await this.#account()
           .then((account) => account.hasWorker(this.name))
           .catch(() => true);
-        if (this.#mayExist && attempt === removalAttempts)
+        if (this.#mayExist && attempt === REMOVAL_ATTEMPTS)
           throw new Error(
             `The Worker may still exist. Remove it: \`${this.#removal}\`. ${describeError(error)}`,
           );
@@ -106,12 +106,12 @@ export class CloudflareDeployment implements Deployment {
   }
 
   /** The account with a fresh token. The token of a login expires, so each use asks wrangler again. */
-  async #account(): Promise<Account> {
+  async #account(): Promise<CloudflareApi> {
     const printed = await this.#wrangler("auth", "token", "--json");
     const { token, key, email } = credentialsIn(printed);
     const secret = this.#secrets.keep(token ?? key);
     const headers = token ? bearer(secret) : { "X-Auth-Key": secret, "X-Auth-Email": email };
-    return new Account(this.#accountId, headers);
+    return new CloudflareApi(this.#accountId, headers);
   }
 
   /**
@@ -120,7 +120,7 @@ export class CloudflareDeployment implements Deployment {
    */
   async #wrangler(...args: readonly string[]): Promise<string> {
     const tool = findTool("wrangler");
-    if (tool === null) throw new Failure(`A rehearsal needs wrangler: ${howToInstall("wrangler")}`);
+    if (tool === null) throw new CliError(`A rehearsal needs wrangler: ${howToInstall("wrangler")}`);
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !renaming.test(name))),
       WRANGLER_OUTPUT_FILE_PATH: this.#outputFile,
@@ -132,12 +132,16 @@ export class CloudflareDeployment implements Deployment {
       cwd: this.#directory,
       env,
       detached: true,
-      signal: AbortSignal.timeout(wranglerTimeoutMs),
+      signal: AbortSignal.timeout(WRANGLER_TIMEOUT_MS),
     };
-    const { isOk, stdout, stderr } = await runTool(tool, [...args, "--config", "wrangler.json"], options);
+    const { isOk, stdout, stderr } = await runExecutable(
+      tool,
+      [...args, "--config", "wrangler.json"],
+      options,
+    );
     if (isOk) return stdout;
     const advice = args[0] === "whoami" ? "Run `npx wrangler login`, or set CLOUDFLARE_API_TOKEN. " : "";
-    throw new Failure(`wrangler ${args[0]} failed. ${advice}${stderr}`.trim());
+    throw new CliError(`wrangler ${args[0]} failed. ${advice}${stderr}`.trim());
   }
 
   #write(name: string, json: object): Promise<void> {
@@ -161,7 +165,7 @@ function credentialsIn(printed: string): {
 /** The settings of a new project, but without the Worker's log, which would remain after the Worker is removed. */
 const trialConfig = {
   main: "worker.js",
-  compatibility_date: compatibilityDate,
+  compatibility_date: COMPATIBILITY_DATE,
   compatibility_flags: ["enable_request_signal", "no_web_socket_compression"],
   minify: true,
   workers_dev: true,

@@ -1,11 +1,11 @@
 import { pause } from "../../../client/pause.ts";
 import { rounded } from "../../../client/wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
-import { fallsAsleep, leaderOf, pollMs, probe, statusOf } from "./timings.ts";
+import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
 import { type Finding, measured, notRun, type Trial } from "./trial.ts";
 
 /** How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without events. */
-const outageMs = 5_000;
+const OUTAGE_MS = 5_000;
 
 /** Each with the longest pause that it should cause. */
 const outages = [
@@ -18,12 +18,12 @@ const outages = [
 
 /** Lets one node after the other play an outage, while the probe in its region makes requests. */
 export async function pauses(trial: Trial): Promise<readonly Finding[]> {
-  const forMs = Math.min(outageMs, trial.time);
+  const forMs = Math.min(OUTAGE_MS, trial.time);
   const findings: Finding[] = [];
   for (const { what, hitsLeader, fault, isAwake, goalMs } of outages) {
     if (!isAwake && !(await fallsAsleep(trial))) throw new Error("The cluster does not fall asleep.");
     const leader = await leaderOf(trial);
-    const { members } = await statusOf(trial);
+    const { members } = await trialStatus(trial);
     const { id: node, region } = members.find(({ id }) => !hitsLeader && id !== leader.id) ?? leader;
     const outage: Outage = { node, fault, forMs, isAwake };
     const tookMs = await probe(trial, { region, op: outage });
@@ -49,14 +49,14 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
   let isSplit = false;
   const longest = async (log: string): Promise<string> => {
     let longestMs = 0;
-    for (; !isSplit; await pause(pollMs / 5, signal)) longestMs = Math.max(longestMs, await append(log));
+    for (; !isSplit; await pause(POLL_MS / 5, signal)) longestMs = Math.max(longestMs, await append(log));
     return `${rounded(longestMs)} ms`;
   };
   const split = async (): Promise<void> => {
     await client.cluster().split({ signal });
     while (!isSplit) {
-      await pause(pollMs, signal);
-      isSplit = (await statusOf(trial)).shards?.every((one) => one.leader !== null && !one.split) ?? false;
+      await pause(POLL_MS, signal);
+      isSplit = (await trialStatus(trial)).shards?.every((one) => one.leader !== null && !one.split) ?? false;
     }
   };
   const [moved, kept] = await Promise.all([longest("moved"), longest("kept"), split()]);

@@ -3,7 +3,7 @@ import { pause } from "../../../client/pause.ts";
 import { Timberline } from "../../../client/timberline.ts";
 import { span } from "../../../client/wording/text.ts";
 import { trialScript } from "../../local/worker-script.ts";
-import { probedLog } from "../../rehearsal/protocol.ts";
+import { PROBED_LOG } from "../../rehearsal/protocol.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
@@ -11,22 +11,22 @@ import { pauses, splitPause } from "./pauses.ts";
 import { slowHandlers } from "./slow-handlers.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
-import { failover, latencies, roundTrips, statusOf, throughput, wake } from "./timings.ts";
+import { failover, latencies, measureWake, roundTrips, throughput, trialStatus } from "./timings.ts";
 import {
   checked,
   type Deployment,
   type Finding,
   notRun,
-  type Plan,
+  type RehearsalPlan,
   type Secrets,
   type Trial,
 } from "./trial.ts";
 
 /** How long a new address at workers.dev may take to reach its Worker, ms. */
-const readyTimeoutMs = 180_000;
-const readyPollMs = 1_000;
+const READY_TIMEOUT_MS = 180_000;
+const READY_POLL_MS = 1_000;
 /** A step counts as stuck if it takes this much longer than the steady load, ms. */
-const stepTimeoutMs = 1_200_000;
+const STEP_TIMEOUT_MS = 1_200_000;
 
 interface Context {
   readonly deployment: Deployment;
@@ -39,7 +39,7 @@ interface Context {
 type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
 /** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
-export async function rehearse(plan: Plan, context: Context): Promise<readonly Finding[]> {
+export async function runTrial(plan: RehearsalPlan, context: Context): Promise<readonly Finding[]> {
   const { deployment, secrets, signal } = context;
   const findings: Finding[] = [];
   try {
@@ -75,7 +75,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "round trips": roundTrips,
     latency: latencies,
     cache,
-    "wake from sleep": wake,
+    "wake from sleep": measureWake,
     "new leader after a reset": failover,
     "slow handlers": slowHandlers,
     pauses,
@@ -85,21 +85,21 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
   };
 }
 
-async function start(plan: Plan, { deployment, secrets, signal }: Context): Promise<Trial> {
+async function start(plan: RehearsalPlan, { deployment, secrets, signal }: Context): Promise<Trial> {
   const token = secrets.keep(randomBytes(32).toString("hex"));
   const url = await deployment.open(
     { script: await trialScript(), vars: { TIMBERLINE_REGIONS: plan.regions.join(",") }, token },
     signal,
   );
   const client = new Timberline({ url, token });
-  const deadline = performance.now() + readyTimeoutMs;
+  const deadline = performance.now() + READY_TIMEOUT_MS;
   for (;;) {
     try {
-      await client.log(probedLog).create({}, { signal });
+      await client.log(PROBED_LOG).create({}, { signal });
       return { ...plan, url, token, client, signal };
     } catch (error) {
       if (performance.now() > deadline) throw error;
-      await pause(readyPollMs, signal);
+      await pause(READY_POLL_MS, signal);
     }
   }
 }
@@ -107,7 +107,7 @@ async function start(plan: Plan, { deployment, secrets, signal }: Context): Prom
 /** Runs one step. Everything that the step has begun ends with it. */
 async function runStep(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
   const over = new AbortController();
-  const limitMs = trial.time + stepTimeoutMs;
+  const limitMs = trial.time + STEP_TIMEOUT_MS;
   const timer = setTimeout(() => over.abort(new Error(`No end after ${span(limitMs)}.`)), limitMs);
   const signal = AbortSignal.any([trial.signal, over.signal]);
   try {
@@ -127,7 +127,7 @@ function ended(what: string, error: unknown, interrupt: AbortSignal): Finding {
 }
 
 async function bill(trial: Trial, deployment: Deployment): Promise<readonly Finding[]> {
-  const { members } = await statusOf(trial);
+  const { members } = await trialStatus(trial);
   const model = steadyWork(trial, Math.max(1, ...members.map(({ roundTripMs = 0 }) => roundTripMs)));
   try {
     return billFindings(await deployment.billed(steadyAppends(trial), trial.signal), model);

@@ -7,17 +7,24 @@ import { type Runtime, startRuntime } from "../../local/runtime.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import { freeDay } from "../../strict/rules.ts";
 import { fullPriceOf, prices, type Work } from "../cost.ts";
-import { rowsOfEntry } from "../cost-rows.ts";
+import { ROWS_OF_ENTRY } from "../cost-rows.ts";
 import { exitCodes } from "../failure.ts";
-import { answer, confirm, say, table } from "../output.ts";
+import { askToConfirm, printOutput, say, table } from "../output.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
-import { rehearse } from "./rehearsal.ts";
+import { runTrial } from "./rehearsal.ts";
 import { steadyWork } from "./steady-load.ts";
 import { findSuite, suiteAdvice } from "./suite.ts";
 import { throughputAppends } from "./timings.ts";
-import { type Deployment, type Finding, type Plan, reportText, Secrets, type TrialWorker } from "./trial.ts";
+import {
+  type Deployment,
+  type Finding,
+  type RehearsalPlan,
+  reportText,
+  Secrets,
+  type TrialWorker,
+} from "./trial.ts";
 
-interface RehearseOptions extends Plan {
+interface RehearseOptions extends RehearsalPlan {
   readonly yes?: true;
   readonly local?: true;
   readonly output?: string;
@@ -47,11 +54,11 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
   writeFileSync(output, "", { flag: "wx" });
   stop = new AbortController();
   const { signal } = stop;
-  const findings = await rehearse(options, { deployment, directory, secrets, signal });
+  const findings = await runTrial(options, { deployment, directory, secrets, signal });
   try {
     writeFileSync(output, reportText(deployment.title, findings));
   } finally {
-    await answer(findings, tableOf);
+    await printOutput(findings, tableOf);
   }
   say(`The report is in ${output}.`);
   if (findings.some(({ verdict }) => verdict === "failed")) process.exitCode = exitCodes.failed;
@@ -62,7 +69,7 @@ async function agreed(deployment: CloudflareDeployment, options: RehearseOptions
   const account = await deployment.logIn();
   say(`This deploys the Worker ${deployment.name} to the account "${account}", and removes it at the end.`);
   say(estimateText(options));
-  await confirm("The account pays for it.", options.yes);
+  await askToConfirm("The account pays for it.", options.yes);
   return deployment;
 }
 
@@ -112,28 +119,28 @@ export class LocalDeployment implements Deployment {
 const restOfNode = { requests: 7_000, rows: 11_000 };
 
 /** The time of all steps except the steady load, ms. */
-const restMs = 900_000;
+const REST_MS = 900_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
-function estimatedWork(plan: Plan): Work {
+function estimatedWork(plan: RehearsalPlan): Work {
   const nodes = plan.regions.length;
   const steady = steadyWork(plan, 0);
   const appends = throughputAppends(plan);
   return {
     requests: steady.requests + nodes * (appends + restOfNode.requests),
-    rows: steady.rows + nodes * (appends * rowsOfEntry + restOfNode.rows),
-    activeS: (nodes * (plan.time + restMs)) / 1_000,
+    rows: steady.rows + nodes * (appends * ROWS_OF_ENTRY + restOfNode.rows),
+    activeS: (nodes * (plan.time + REST_MS)) / 1_000,
   };
 }
 
 /** What a rehearsal will cost, for the person who must agree. */
-export function estimateText(plan: Plan): string {
+export function estimateText(plan: RehearsalPlan): string {
   const work = estimatedWork(plan);
   const price = fullPriceOf(work) + work.requests * prices.workerRequests.each;
   const share = Math.ceil(100 * Math.max(work.requests / freeDay.requests, work.rows / freeDay.rowsWritten));
   const about = (amount: number): string => rounded(Math.ceil(amount / 1_000) * 1_000);
   return [
-    `It takes about ${span(plan.time + restMs)}, ${about(work.requests)} requests and ${about(work.rows)} rows written.`,
+    `It takes about ${span(plan.time + REST_MS)}, ${about(work.requests)} requests and ${about(work.rows)} rows written.`,
     `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if your month still includes it.`,
     `On the free plan it is ${share} % of a day. Beyond 100 %, ALL Durable Objects of the account fail until 00:00 UTC.`,
     "A lower --writers or --time needs less.",

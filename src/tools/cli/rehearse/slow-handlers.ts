@@ -1,11 +1,11 @@
 import { pause } from "../../../client/pause.ts";
 import { rounded } from "../../../client/wording/text.ts";
 import { slowHandler } from "../../rehearsal/protocol.ts";
-import { leaderOf, medianMs, pollMs, probe } from "./timings.ts";
+import { leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
 /** How long the calls may take to begin, and to end once they are released, ms. */
-const patienceMs = 30_000;
+const PATIENCE_MS = 30_000;
 
 /**
  * Times appends while the leader has more calls to a runner open than Cloudflare allows connections. If such
@@ -35,10 +35,10 @@ export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
 
 /** Waits a while for one record from each call. Returns how many the log has. */
 async function recordsIn({ client, signal }: Trial, log: string): Promise<number> {
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + PATIENCE_MS;
   for (;;) {
     const { tail } = await client.log(log).page({ signal });
     if (tail >= slowHandler.calls || performance.now() > deadline) return tail;
-    await pause(pollMs, signal);
+    await pause(POLL_MS, signal);
   }
 }

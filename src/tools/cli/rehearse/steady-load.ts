@@ -1,23 +1,23 @@
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
 import { count, rounded, span } from "../../../client/wording/text.ts";
-import { recordBytes } from "../../rehearsal/protocol.ts";
+import { TRIAL_RECORD_BYTES } from "../../rehearsal/protocol.ts";
 import { fullPriceOf, type Work, workOf } from "../cost.ts";
 import { sentenceOf } from "../failure.ts";
 import { steadily } from "../measure.ts";
-import { checked, type Finding, measured, type Plan, type Trial } from "./trial.ts";
+import { checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
 
-const appendsPerS = 4;
+const APPENDS_PER_S = 4;
 
 /** The connections of the two live readers. Node 20 has no WebSocket. */
 const transports = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
 
 /** How long the live readers may take to end once the log is closed, ms. */
-const readersTimeoutMs = 60_000;
+const READERS_TIMEOUT_MS = 60_000;
 
-export type Entry = Pick<LogRecord, "seq" | "data">;
+export type WrittenRecord = Pick<LogRecord, "seq" | "data">;
 
-export const steadyAppends = ({ time }: Plan): number => Math.ceil((appendsPerS * time) / 1_000);
+export const steadyAppends = ({ time }: RehearsalPlan): number => Math.ceil((APPENDS_PER_S * time) / 1_000);
 
 /** Appends at a steady rate while live readers follow. Then each of them, and a read, must have exactly what was acknowledged. */
 export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
@@ -27,19 +27,19 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
   const faults: string[] = [];
   const note = (error: unknown): void => void faults.push(sentenceOf(error));
   const readers = transports.map((via) => {
-    const seen: Entry[] = [];
+    const seen: WrittenRecord[] = [];
     return { via, seen, ended: collect(log.tail({ from: 0, via, signal }), seen).catch(note) };
   });
-  const acknowledged: Entry[] = [];
+  const acknowledged: WrittenRecord[] = [];
   let sent = 0;
-  await steadily({ rate: appendsPerS, seconds: time / 1_000, signal }, () => {
-    const data = String(sent++).padStart(recordBytes, "0");
+  await steadily({ rate: APPENDS_PER_S, seconds: time / 1_000, signal }, () => {
+    const data = String(sent++).padStart(TRIAL_RECORD_BYTES, "0");
     return log
       .append({ data }, { signal })
       .then(({ start }) => void acknowledged.push({ seq: start, data }), note);
   });
   await log.close({ signal });
-  const late = pause(readersTimeoutMs, signal).then(() => note("A live reader did not end with its log."));
+  const late = pause(READERS_TIMEOUT_MS, signal).then(() => note("A live reader did not end with its log."));
   await Promise.race([Promise.all(readers.map(({ ended }) => ended)), late]);
   const stored = { via: "a read", seen: await collect(log.read({ signal })) };
   for (const { via, seen } of [stored, ...readers]) {
@@ -54,13 +54,19 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
   return [checked("writers and live readers", faults.length === 0, `${told}; ${rest}`)];
 }
 
-export async function collect(records: AsyncIterable<Entry>, seen: Entry[] = []): Promise<readonly Entry[]> {
+export async function collect(
+  records: AsyncIterable<WrittenRecord>,
+  seen: WrittenRecord[] = [],
+): Promise<readonly WrittenRecord[]> {
   for await (const record of records) seen.push(record);
   return seen;
 }
 
 /** The first difference between all acknowledged appends of a log and what a reader saw; null if there is none. */
-export function differenceOf(acknowledged: readonly Entry[], seen: readonly Entry[]): string | null {
+export function differenceOf(
+  acknowledged: readonly WrittenRecord[],
+  seen: readonly WrittenRecord[],
+): string | null {
   const stray = seen.findIndex(({ seq }, at) => seq !== at);
   if (stray !== -1) return `record ${seen[stray]?.seq} came in the place of record ${stray}.`;
   const lost = acknowledged.find(({ seq, data }) => seen[seq]?.data !== data);
@@ -70,9 +76,14 @@ export function differenceOf(acknowledged: readonly Entry[], seen: readonly Entr
 }
 
 /** The work of the steady load, by the model of `npm run cost`. */
-export function steadyWork({ time, regions }: Plan, roundTripMs: number): Work {
+export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number): Work {
   // The live readers come from one place, so they share a node.
-  const { requests, rows, activeS } = workOf({ appendsPerS, readers: 1, nodes: regions.length, roundTripMs });
+  const { requests, rows, activeS } = workOf({
+    appendsPerS: APPENDS_PER_S,
+    readers: 1,
+    nodes: regions.length,
+    roundTripMs,
+  });
   const seconds = time / 1_000;
   return { requests: requests * seconds, rows: rows * seconds, activeS: activeS * seconds };
 }

@@ -1,5 +1,5 @@
 /** How long the suite waits for a long poll, ms: longer than the server does. */
-const longPollTimeoutMs = 25_000;
+const LONG_POLL_TIMEOUT_MS = 25_000;
 
 /**
  * Returns the public suite's options for the server at `CONFORMANCE_URL`. Call it in the process that runs the suite. The suite
@@ -8,7 +8,7 @@ const longPollTimeoutMs = 25_000;
 export function prepareSuite() {
   const { CONFORMANCE_URL: baseUrl = "", CONFORMANCE_TOKEN: token } = process.env;
   if (token !== undefined) addToken(new URL(baseUrl).origin, token);
-  return { baseUrl, longPollTimeoutMs };
+  return { baseUrl, longPollTimeoutMs: LONG_POLL_TIMEOUT_MS };
 }
 
 function addToken(origin: string, token: string): void {

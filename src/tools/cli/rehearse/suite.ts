@@ -4,10 +4,10 @@ import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { howToInstall } from "../../local/manifest.ts";
-import { checked, type Finding, findTool, notRun, runTool, type Trial } from "./trial.ts";
+import { checked, type Finding, findTool, notRun, runExecutable, type Trial } from "./trial.ts";
 
-const suiteName = "@durable-streams/server-conformance-tests";
-const what = "public suite";
+const SUITE_NAME = "@durable-streams/server-conformance-tests";
+const WHAT = "public suite";
 
 /** The part of Vitest's JSON report that is used. */
 interface Results {
@@ -17,9 +17,9 @@ interface Results {
   }[];
 }
 
-export const suiteAdvice = (): string => `The public suite is not installed: ${howToInstall(suiteName)}`;
+export const suiteAdvice = (): string => `The public suite is not installed: ${howToInstall(SUITE_NAME)}`;
 
-export const findSuite = (): string | null => findTool(suiteName);
+export const findSuite = (): string | null => findTool(SUITE_NAME);
 
 /** Runs the public suite of Durable Streams with its own Vitest, in a new folder of `directory`. */
 export async function publicSuite(
@@ -27,7 +27,7 @@ export async function publicSuite(
   directory: string,
 ): Promise<readonly Finding[]> {
   const tool = findSuite();
-  if (tool === null) return [notRun(what, suiteAdvice())];
+  if (tool === null) return [notRun(WHAT, suiteAdvice())];
   const cwd = join(directory, "suite");
   await mkdir(cwd);
   await writeFile(join(cwd, "suite.test.mjs"), await testFile(tool));
@@ -43,7 +43,7 @@ export async function publicSuite(
   );
   const env = { ...process.env, CONFORMANCE_URL: url, CONFORMANCE_TOKEN: token };
   const vitest = createRequire(tool).resolve("vitest/package.json");
-  const { isOk, stderr } = await runTool(vitest, ["run"], { cwd, env, signal });
+  const { isOk, stderr } = await runExecutable(vitest, ["run"], { cwd, env, signal });
   signal.throwIfAborted();
   const file = join(cwd, test.outputFile);
   if (!existsSync(file)) throw new Error(`Vitest failed: ${stderr}`);
@@ -65,5 +65,5 @@ export function suiteFinding({ testResults }: Results, isOk: boolean): Finding {
   const passed = tests.filter(({ status }) => status === "passed").length;
   const counts = `${passed} passed, ${failed.length} failed, ${tests.length - passed - failed.length} left out`;
   const reasons = [...testResults.map(({ message }) => message), ...failed].filter(Boolean).slice(0, 10);
-  return checked(what, isOk && passed > 0, [counts, ...reasons].join("; "));
+  return checked(WHAT, isOk && passed > 0, [counts, ...reasons].join("; "));
 }

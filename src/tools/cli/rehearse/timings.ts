@@ -2,33 +2,33 @@ import type { ClusterMember } from "../../../client/cluster-status.ts";
 import { pause } from "../../../client/pause.ts";
 import { count, rounded, span } from "../../../client/wording/text.ts";
 import { askOnce } from "../../local/requests.ts";
-import { burstAppends } from "../../rehearsal/burst.ts";
+import { BURST_APPENDS } from "../../rehearsal/burst.ts";
 import {
-  type Operation,
+  PROBED_LOG,
   type ProbeRequest,
   perform,
-  probedLog,
+  type TimedOperation,
   timed,
   trialPaths,
 } from "../../rehearsal/protocol.ts";
 import { type Measured, measure } from "../measure.ts";
-import { collect, differenceOf, type Entry } from "./steady-load.ts";
-import { checked, type Finding, measured, type Plan, type Trial } from "./trial.ts";
+import { collect, differenceOf, type WrittenRecord } from "./steady-load.ts";
+import { checked, type Finding, measured, type RehearsalPlan, type Trial } from "./trial.ts";
 
 /** Each latency is the median of this many requests. */
-const samples = 9;
-export const pollMs = 250;
+const SAMPLES = 9;
+export const POLL_MS = 250;
 /** An object leaves memory about 10 s after its last event. This is twice that, ms. */
-const hibernatedMs = 20_000;
+const HIBERNATED_MS = 20_000;
 /** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
-const sleepTimeoutMs = 60_000;
-const resetsMax = 5;
+const SLEEP_TIMEOUT_MS = 60_000;
+const RESETS_MAX = 5;
 /** The appends of each writer at each level of load. A count is used, not a duration, so that the price is known in advance. */
-const appendsOfWriter = 10;
+const APPENDS_OF_WRITER = 10;
 /** The leader counts as full if doubling the writers raises the rate by less than this factor. */
-const growthMin = 1.2;
+const GROWTH_MIN = 1.2;
 
-const operationNames: Readonly<Record<Operation, string>> = {
+const operationNames: Readonly<Record<TimedOperation, string>> = {
   append: "append",
   first: "first append",
   linearizable: "read",
@@ -37,7 +37,7 @@ const operationNames: Readonly<Record<Operation, string>> = {
 
 /** Measures the round trips from a probe in each region to each node. */
 export async function roundTrips(trial: Trial): Promise<readonly Finding[]> {
-  const { members } = await statusOf(trial);
+  const { members } = await trialStatus(trial);
   const findings: Finding[] = [];
   for (const region of new Set(trial.regions)) {
     const parts: string[] = [];
@@ -53,17 +53,17 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
   for (const region of [null, ...new Set(trial.regions)]) {
     const parts: string[] = [];
-    for (const [op, name] of Object.entries(operationNames) as [Operation, string][]) {
+    for (const [op, name] of Object.entries(operationNames) as [TimedOperation, string][]) {
       const sample = () =>
         region === null
-          ? timed(() => perform(trial.client, probedLog, op, trial.signal))
+          ? timed(() => perform(trial.client, PROBED_LOG, op, trial.signal))
           : probe(trial, { region, op });
       parts.push(`${name} ${await medianOf(sample)}`);
     }
     const leader = await leaderOf(trial);
     if (region !== null) {
       const burstMs = await probe(trial, { region, op: "burst" });
-      parts.push(`slowest of ${burstAppends} in a session ${rounded(burstMs)} ms`);
+      parts.push(`slowest of ${BURST_APPENDS} in a session ${rounded(burstMs)} ms`);
       parts.push(`shortest path ${rounded(await shortestPathMs(trial, region, leader))} ms`);
     }
     findings.push(
@@ -84,10 +84,10 @@ async function shortestPathMs(trial: Trial, region: string, leader: ClusterMembe
 
 /** Waits until the cluster is asleep. False: that takes too long. */
 export async function fallsAsleep(trial: Trial): Promise<boolean> {
-  const deadline = performance.now() + sleepTimeoutMs;
-  while (!(await statusOf(trial)).asleep) {
+  const deadline = performance.now() + SLEEP_TIMEOUT_MS;
+  while (!(await trialStatus(trial)).asleep) {
     if (performance.now() > deadline) return false;
-    await pause(pollMs, trial.signal);
+    await pause(POLL_MS, trial.signal);
   }
   return true;
 }
@@ -96,11 +96,12 @@ export async function fallsAsleep(trial: Trial): Promise<boolean> {
  * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does not include a new
  * connection from this machine.
  */
-export async function wake(trial: Trial): Promise<readonly Finding[]> {
+export async function measureWake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
   const { region } = await leaderOf(trial);
-  if (!(await fallsAsleep(trial))) return [checked(what, false, `still awake after ${span(sleepTimeoutMs)}`)];
-  const sleptMs = Math.min(hibernatedMs, trial.time);
+  if (!(await fallsAsleep(trial)))
+    return [checked(what, false, `still awake after ${span(SLEEP_TIMEOUT_MS)}`)];
+  const sleptMs = Math.min(HIBERNATED_MS, trial.time);
   await pause(sleptMs, trial.signal);
   const tookMs = await probe(trial, { region, op: "append" });
   return [checked(what, true, `append from ${region} ${rounded(tookMs)} ms, after ${span(sleptMs)} asleep`)];
@@ -111,13 +112,13 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
   const what = "new leader after a reset";
   const { signal } = trial;
   const log = trial.client.log("failover");
-  const acknowledged: Entry[] = [];
+  const acknowledged: WrittenRecord[] = [];
   const append = async (): Promise<void> => {
     const data = String(acknowledged.length);
     acknowledged.push({ seq: (await log.append({ data }, { signal })).start, data });
   };
   // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very slow.
-  for (let resets = 0; resets < resetsMax; resets += 1) {
+  for (let resets = 0; resets < RESETS_MAX; resets += 1) {
     const old = await leaderOf(trial);
     await append();
     await append();
@@ -131,15 +132,15 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const told = `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ${old.region} to ${next.region}`;
     return [checked(what, fault === null, `${told}; ${fault ?? "no record lost or doubled"}`)];
   }
-  return [checked(what, false, `no election after ${count(resetsMax, "reset")}`)];
+  return [checked(what, false, `no election after ${count(RESETS_MAX, "reset")}`)];
 }
 
 /** The numbers of writers: each is twice the one before. */
 const levelsUpTo = (writers: number): readonly number[] =>
   writers < 8 ? [writers] : [...levelsUpTo(Math.floor(writers / 2)), writers];
 
-export const throughputAppends = ({ writers }: Plan): number =>
-  levelsUpTo(writers).reduce((sum, level) => sum + level * appendsOfWriter, 0);
+export const throughputAppends = ({ writers }: RehearsalPlan): number =>
+  levelsUpTo(writers).reduce((sum, level) => sum + level * APPENDS_OF_WRITER, 0);
 
 /** Measures single appends, with more and more writers. */
 export async function throughput({ client, writers: most, signal }: Trial): Promise<readonly Finding[]> {
@@ -147,7 +148,7 @@ export async function throughput({ client, writers: most, signal }: Trial): Prom
   await log.create({}, { signal });
   const levels: Level[] = [];
   for (const writers of levelsUpTo(most)) {
-    let left = writers * appendsOfWriter;
+    let left = writers * APPENDS_OF_WRITER;
     const goesOn = (): boolean => left-- > 0;
     const result = await measure(writers, goesOn, () => perform(client, log.name, "append", signal));
     levels.push({ ...result, writers });
@@ -162,19 +163,19 @@ interface Level extends Pick<Measured, "perSecond" | "medianMs"> {
 /** Describes the level with the highest rate, and says whether more writers could raise the rate. */
 export function throughputText(levels: readonly Level[]): string {
   const best = levels.reduce((a, b) => (b.perSecond > a.perSecond ? b : a));
-  const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * growthMin > best.perSecond);
+  const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * GROWTH_MIN > best.perSecond);
   const end = isFull ? "the leader or this machine is full" : "not full yet: raise --writers";
   return `${rounded(best.perSecond)} by ${best.writers} writers, ${rounded(best.medianMs)} ms each; ${end}`;
 }
 
-export const statusOf = ({ client, signal }: Trial) => client.cluster().status({ signal });
+export const trialStatus = ({ client, signal }: Trial) => client.cluster().status({ signal });
 
 export async function leaderOf(trial: Trial): Promise<ClusterMember> {
   for (;;) {
-    const { leader, members } = await statusOf(trial);
+    const { leader, members } = await trialStatus(trial);
     const member = members.find(({ id }) => id === leader);
     if (member !== undefined) return member;
-    await pause(pollMs, trial.signal);
+    await pause(POLL_MS, trial.signal);
   }
 }
 
@@ -188,8 +189,8 @@ function post({ url, token, signal }: Trial, path: string, json: unknown): Promi
 
 export async function medianMs(sample: () => Promise<number>): Promise<number> {
   const timesMs: number[] = [];
-  while (timesMs.length < samples) timesMs.push(await sample());
-  return timesMs.sort((a, b) => a - b)[(samples - 1) / 2] ?? Number.NaN;
+  while (timesMs.length < SAMPLES) timesMs.push(await sample());
+  return timesMs.sort((a, b) => a - b)[(SAMPLES - 1) / 2] ?? Number.NaN;
 }
 
 const medianOf = async (sample: () => Promise<number>): Promise<string> =>

@@ -11,7 +11,7 @@ import { resolveFrom } from "../../local/miniflare.ts";
 import type { Work } from "../cost.ts";
 
 /** What a rehearsal will do. */
-export interface Plan {
+export interface RehearsalPlan {
   readonly regions: readonly Region[];
   /** How long writers and live readers run, ms. */
   readonly time: number;
@@ -42,7 +42,7 @@ export interface Deployment {
 }
 
 /** A trial cluster that serves. */
-export interface Trial extends Plan {
+export interface Trial extends RehearsalPlan {
   readonly url: string;
   readonly token: string;
   readonly client: Timberline;
@@ -103,7 +103,7 @@ export function findTool(name: string): string | null {
 }
 
 /** Runs the program of a tool to its end. Without a shell, so that it works in the same way on Windows. */
-export async function runTool(tool: string, args: readonly string[], options: SpawnOptions) {
+export async function runExecutable(tool: string, args: readonly string[], options: SpawnOptions) {
   const { name, bin } = JSON.parse(readFileSync(tool, "utf8"));
   const child = spawn(process.execPath, [join(dirname(tool), bin[name]), ...args], {
     ...options,

@@ -1,5 +1,5 @@
 import type { Environment } from "./config.ts";
-import { type Draft, type Fault, lacking } from "./draft.ts";
+import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 import { matches } from "./patterns.ts";
 import { servesOnlyApi } from "./routes.ts";
 
@@ -8,7 +8,11 @@ import { servesOnlyApi } from "./routes.ts";
  * API's path. But once that list exists, no other path reaches the Worker, not even by `fetch`. So a new list
  * must have all of the application's routes too.
  */
-export function* assetFaults(environment: Environment, draft: Draft, basePath: string): Generator<Fault> {
+export function* assetFaults(
+  environment: Environment,
+  draft: Draft,
+  basePath: string,
+): Generator<SetupIssue> {
   const { file, own, settings } = environment;
   const { not_found_handling: fallback = "none", run_worker_first: rules = false } = own.assets ?? {};
   if (rules === true) return;

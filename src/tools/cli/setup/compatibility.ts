@@ -1,8 +1,8 @@
 import type { Environment } from "./config.ts";
-import { type Fault, lacking } from "./draft.ts";
+import { lacking, type SetupIssue } from "./draft.ts";
 
 /** The oldest compatibility date with which Timberline was tried. */
-const oldestDate = "2025-04-01";
+const OLDEST_DATE = "2025-04-01";
 
 /** The flags that Timberline needs (decision 37). An application may insist on the opposite, at a risk. */
 const flags = [
@@ -18,10 +18,10 @@ const flags = [
   },
 ];
 
-export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<Fault> {
+export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<SetupIssue> {
   const { compatibility_date: date = "", compatibility_flags: present = [] } = settings;
   // A new date can change how the application behaves, so that is left to its author.
-  if (date < oldestDate) yield { file, text: `Set compatibility_date to "${oldestDate}" or later.` };
+  if (date < OLDEST_DATE) yield { file, text: `Set compatibility_date to "${OLDEST_DATE}" or later.` };
 
   const missing: string[] = [];
   for (const { flag, opposite, risk } of flags) {

@@ -47,7 +47,7 @@ const section = inherited
 const config = section.extend({ env: z.record(z.string(), section).optional() });
 
 /** The part of Wrangler's configuration that matters to Timberline. */
-export type Settings = z.infer<typeof section>;
+export type WranglerSettings = z.infer<typeof section>;
 
 /** The top level of a configuration, or one of its named environments. */
 export interface Environment {
@@ -57,9 +57,9 @@ export interface Environment {
   /** Where its section is in the file. */
   readonly path: readonly string[];
   /** What its section says. */
-  readonly own: Settings;
+  readonly own: WranglerSettings;
   /** What applies to it, with the inherited settings. */
-  readonly settings: Settings;
+  readonly settings: WranglerSettings;
 }
 
 /** The project's configuration file, in Wrangler's order of preference. */

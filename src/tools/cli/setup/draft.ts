@@ -15,7 +15,7 @@ import { type Addition, adviceOn, withAddition } from "./documents.ts";
 import { excludes } from "./patterns.ts";
 
 /** Something that is wrong in a project's file. `doctor` reports it, and `init` fixes it if it can. */
-export interface Fault {
+export interface SetupIssue {
   readonly file: string;
   /** What is wrong, and how to fix it by hand. */
   readonly text: string;
@@ -26,12 +26,12 @@ export interface Fault {
 }
 
 /** The fault of a JSON or TOML file that lacks a value. */
-export function lacking(file: string, what: string, addition: Addition): Fault {
+export function lacking(file: string, what: string, addition: Addition): SetupIssue {
   const advice = adviceOn(file, addition);
   return { file, text: `${what} ${advice}`, fix: (text) => withAddition(file, text, addition) };
 }
 
-export interface Change {
+export interface FileChange {
   readonly file: string;
   /** The changed lines, each after `+` or `-`. The lines around them are left out: they may hold secrets. */
   readonly diff: readonly string[];
@@ -89,7 +89,7 @@ export class Draft {
   }
 
   /** How the draft differs from the files on disk. */
-  changes(): readonly Change[] {
+  changes(): readonly FileChange[] {
     const onDisk = new Draft(this.directory);
     return [...this.#changed].map(([file, text]) => ({ file, diff: diffOf(onDisk.read(file), text) }));
   }

@@ -1,7 +1,7 @@
 import { dirname, join, normalize } from "node:path";
 import type { Environment } from "./config.ts";
 import { withLines } from "./documents.ts";
-import type { Draft, Fault } from "./draft.ts";
+import type { Draft, SetupIssue } from "./draft.ts";
 import { classNames } from "./objects.ts";
 
 /** A module without the comments that begin a line. Later in a line, `/*` is often part of a route. */
@@ -42,7 +42,10 @@ function isGenerated(draft: Draft, file: string): boolean {
 }
 
 /** The Worker's entry must export both classes. */
-export function* entryFaults({ file, name, own: { main } }: Environment, draft: Draft): Generator<Fault> {
+export function* entryFaults(
+  { file, name, own: { main } }: Environment,
+  draft: Draft,
+): Generator<SetupIssue> {
   if (main === undefined) {
     if (name === null) yield { file, text: "Timberline runs in a Worker. Set `main` to the Worker's entry." };
     return;
@@ -66,7 +69,7 @@ export function* entryFaults({ file, name, own: { main } }: Environment, draft: 
 }
 
 /** The classes must come from a module that exists. Only a warning, because a bundler may have an alias. */
-function* sourceFaults(draft: Draft, file: string): Generator<Fault> {
+function* sourceFaults(draft: Draft, file: string): Generator<SetupIssue> {
   const statements = /\{[^{}]*\bTimberline(?:Node|Runner)\b[^{}]*\}\s*from\s*["'](.+?)["']/g;
   for (const [, specifier = ""] of codeOf(draft, file).matchAll(statements)) {
     const isPackage = specifier === "timberline" || draft.read("package.json").includes(`"${specifier}":`);

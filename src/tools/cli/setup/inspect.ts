@@ -5,13 +5,13 @@ import { assetFaults } from "./assets.ts";
 import { compatibilityFaults } from "./compatibility.ts";
 import { configFileOf, type Environment, environmentsOf } from "./config.ts";
 import { parseDocument } from "./documents.ts";
-import { Draft, type Fault, lacking } from "./draft.ts";
+import { Draft, lacking, type SetupIssue } from "./draft.ts";
 import { codeOf, entryFaults } from "./entry.ts";
 import { bindingFaults, classFaults } from "./objects.ts";
 import { secretFaults } from "./secret.ts";
-import { regionFaults, variableFaults } from "./variables.ts";
+import { regionIssues, variableFaults } from "./variables.ts";
 
-type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<Fault>;
+type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<SetupIssue>;
 
 const rules: readonly Rule[] = [
   compatibilityFaults,
@@ -24,7 +24,7 @@ const rules: readonly Rule[] = [
 ];
 
 /** A fault, and what was done about it. */
-export interface Finding {
+export interface SetupFinding {
   readonly file: string;
   readonly lines: readonly string[];
   readonly isWarning: boolean;
@@ -37,7 +37,7 @@ export interface Inspection {
   readonly file: string;
   /** Whether the configuration named one of Timberline's objects already. */
   readonly hasTimberline: boolean;
-  readonly findings: readonly Finding[];
+  readonly findings: readonly SetupFinding[];
   /** The project with the fixes. */
   readonly draft: Draft;
 }
@@ -52,9 +52,9 @@ export function inspectProject(directory: string, basePath: string, regions?: st
   const file = configFileOf(draft);
   if (file === undefined) return null;
   const hasTimberline = /timberline_?(node|runner)/i.test(draft.read(file));
-  const findings: Finding[] = [];
+  const findings: SetupFinding[] = [];
   const refused = new Set<string>();
-  const chosen: Rule = (one) => (regions === undefined ? [] : regionFaults(one, regions, hasTimberline));
+  const chosen: Rule = (one) => (regions === undefined ? [] : regionIssues(one, regions, hasTimberline));
   for (let fault of faultsOf([chosen, ...rules], draft, file, basePath)) {
     if (refused.has(fault.file)) continue;
     if ((fault.fix || !fault.isWarning) && !draft.isUtf8(fault.file)) {
@@ -98,7 +98,12 @@ export function describeEntry({ draft, file }: Inspection) {
   return { entry, usesHono: /\bnew \w*Hono\b/.test(code), isMounted: /\btimberline[(<]/.test(code) };
 }
 
-function* faultsOf(all: readonly Rule[], draft: Draft, file: string, basePath: string): Generator<Fault> {
+function* faultsOf(
+  all: readonly Rule[],
+  draft: Draft,
+  file: string,
+  basePath: string,
+): Generator<SetupIssue> {
   let environments: readonly Environment[];
   try {
     environments = environmentsOf(draft, file);
@@ -123,7 +128,7 @@ https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate
   yield* dependencyFaults(draft);
 }
 
-function* dependencyFaults(draft: Draft): Generator<Fault> {
+function* dependencyFaults(draft: Draft): Generator<SetupIssue> {
   const file = "package.json";
   // In a workspace, a folder further up may have the dependencies.
   if (!draft.has(file)) return;
@@ -138,7 +143,7 @@ function* dependencyFaults(draft: Draft): Generator<Fault> {
   }
 }
 
-const unreadable = (file: string, error: unknown): Fault => ({
+const unreadable = (file: string, error: unknown): SetupIssue => ({
   file,
   text: `It can't be read: ${describeError(error).trim()}
 Correct it, or see "Set it up by hand" in Timberline's docs/guides/library.md.`,

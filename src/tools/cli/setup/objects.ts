@@ -1,18 +1,22 @@
 import { classOf } from "../../../protocol/transport/classes.ts";
-import { type Environment, environmentsOf, type Settings } from "./config.ts";
-import { type Draft, type Fault, lacking } from "./draft.ts";
+import { type Environment, environmentsOf, type WranglerSettings } from "./config.ts";
+import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 
 export const classNames: readonly string[] = Object.values(classOf);
 
 /** Previews inherit no bindings, so they need their own. */
-export function* bindingFaults({ file, path, own }: Environment): Generator<Fault> {
+export function* bindingFaults({ file, path, own }: Environment): Generator<SetupIssue> {
   yield* bindingFaultsIn(file, path, own);
   if (own.previews === undefined) return;
   for (const fault of bindingFaultsIn(file, [...path, "previews"], own.previews))
     yield { ...fault, text: `Previews: ${fault.text}` };
 }
 
-function* bindingFaultsIn(file: string, path: readonly string[], settings: Settings): Generator<Fault> {
+function* bindingFaultsIn(
+  file: string,
+  path: readonly string[],
+  settings: WranglerSettings,
+): Generator<SetupIssue> {
   for (const [name, className] of Object.entries(classOf)) {
     const binding = settings.durable_objects?.bindings?.find((one) => one.name === name);
     if (binding === undefined) {
@@ -30,7 +34,7 @@ function* bindingFaultsIn(file: string, path: readonly string[], settings: Setti
 }
 
 /** Both classes must be declared with SQLite storage, in `migrations` or in `exports`. */
-export function* classFaults(environment: Environment, draft: Draft): Generator<Fault> {
+export function* classFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { file, path, settings } = environment;
   if (usesExports(settings) && usesMigrations(settings)) {
     yield { file, text: "Durable Objects are declared in both `exports` and `migrations`. Use only one." };
@@ -61,13 +65,16 @@ export function* classFaults(environment: Environment, draft: Draft): Generator<
   }
 }
 
-const usesMigrations = ({ migrations = [] }: Settings): boolean => migrations.length > 0;
+const usesMigrations = ({ migrations = [] }: WranglerSettings): boolean => migrations.length > 0;
 
-const usesExports = ({ exports = {} }: Settings): boolean =>
+const usesExports = ({ exports = {} }: WranglerSettings): boolean =>
   Object.values(exports).some(({ type }) => type === "durable-object");
 
 /** The kind of storage of each class that exists after all migrations. */
-function storageOf({ exports = {}, migrations = [] }: Settings): ReadonlyMap<string, string | undefined> {
+function storageOf({
+  exports = {},
+  migrations = [],
+}: WranglerSettings): ReadonlyMap<string, string | undefined> {
   const storage = new Map(Object.entries(exports).map(([name, one]) => [name, one.storage]));
   for (const migration of migrations) {
     for (const name of migration.deleted_classes ?? []) storage.delete(name);
@@ -83,7 +90,7 @@ function storageOf({ exports = {}, migrations = [] }: Settings): ReadonlyMap<str
   return storage;
 }
 
-function unusedTag({ migrations = [] }: Settings): string {
+function unusedTag({ migrations = [] }: WranglerSettings): string {
   let version = 1;
   while (migrations.some(({ tag }) => tag === `timberline-v${version}`)) version++;
   return `timberline-v${version}`;

@@ -4,10 +4,10 @@ import { parseEnv } from "node:util";
 import { asksForToken } from "../../../protocol/auth/asks-for-token.ts";
 import { type Environment, environmentsOf } from "./config.ts";
 import { withLines } from "./documents.ts";
-import { type Draft, type Fault, lacking } from "./draft.ts";
+import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 import { excludes } from "./patterns.ts";
 
-const secretName = "TIMBERLINE_ADMIN_TOKEN";
+const SECRET_NAME = "TIMBERLINE_ADMIN_TOKEN";
 
 /** The files from which Wrangler takes local secrets: one `.dev.vars` file, or else all `.env` files. */
 export function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
@@ -26,7 +26,7 @@ function fileForSecret(environment: Environment, draft: Draft): string {
 }
 
 /** On the developer's machine, the Worker needs a secret that git does not see. */
-export function* secretFaults(environment: Environment, draft: Draft): Generator<Fault> {
+export function* secretFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { path, settings } = environment;
   const texts = secretFilesOf(environment, draft).map((file) => draft.read(file));
   const vars = Object.assign({}, settings.vars, ...texts.map((text) => parseEnv(text)));
@@ -34,7 +34,7 @@ export function* secretFaults(environment: Environment, draft: Draft): Generator
   if (vars.TIMBERLINE_LOCAL === "on" || draft.read("package.json").includes("TIMBERLINE_LOCAL:on")) return;
   if (!asksForToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);
 
-  const holders = secretFilesOf(environment, draft).filter((one) => secretName in parseEnv(draft.read(one)));
+  const holders = secretFilesOf(environment, draft).filter((one) => SECRET_NAME in parseEnv(draft.read(one)));
   for (const file of holders.filter((one) => !draft.isIgnored(one))) {
     const text = `It does not keep the secret in ${file} out of git. Add:\n${file}`;
     yield draft.isTracked(file)
@@ -43,11 +43,15 @@ export function* secretFaults(environment: Environment, draft: Draft): Generator
   }
   for (const file of holders) {
     if (draft.linksIntoGit(file))
-      yield { file, isWarning: true, text: `It links to a file with ${secretName} that git doesn't ignore.` };
+      yield {
+        file,
+        isWarning: true,
+        text: `It links to a file with ${SECRET_NAME} that git doesn't ignore.`,
+      };
     yield* publishedSecret(file, environmentsOf(draft, environment.file), draft);
   }
-  if (holders.length > 0 && settings.secrets && !settings.secrets.required?.includes(secretName)) {
-    const addition = { path: [...path, "secrets", "required"], value: secretName, isItem: true } as const;
+  if (holders.length > 0 && settings.secrets && !settings.secrets.required?.includes(SECRET_NAME)) {
+    const addition = { path: [...path, "secrets", "required"], value: SECRET_NAME, isItem: true } as const;
     yield lacking(environment.file, "Wrangler loads only the secrets that are listed.", addition);
   }
 }
@@ -57,7 +61,7 @@ function* publishedSecret(
   holder: string,
   environments: readonly Environment[],
   draft: Draft,
-): Generator<Fault> {
+): Generator<SetupIssue> {
   for (const directory of environments.flatMap(({ own }) => own.assets?.directory ?? [])) {
     const asset = relative(resolve(draft.directory, directory), resolve(draft.directory, holder));
     const rule = asset.replaceAll("\\", "/");
@@ -68,22 +72,22 @@ function* publishedSecret(
   }
 }
 
-function missingSecret(file: string, draft: Draft): Fault {
+function missingSecret(file: string, draft: Draft): SetupIssue {
   if (draft.isLink(file)) {
-    const text = `It is a symbolic link. If its target is private, add a random ${secretName} there.`;
+    const text = `It is a symbolic link. If its target is private, add a random ${SECRET_NAME} there.`;
     return { file, isWarning: true, text };
   }
   if (draft.isTracked(file)) return trackedSecrets(file);
   return {
     file,
     isWarning: true,
-    text: `It has no ${secretName}, which the dashboard and the command line need on this machine.`,
-    fix: (text) => withLines(text, `${secretName}=${randomBytes(32).toString("hex")}`),
+    text: `It has no ${SECRET_NAME}, which the dashboard and the command line need on this machine.`,
+    fix: (text) => withLines(text, `${SECRET_NAME}=${randomBytes(32).toString("hex")}`),
   };
 }
 
-const trackedSecrets = (file: string): Fault => ({
+const trackedSecrets = (file: string): SetupIssue => ({
   file,
   isWarning: true,
-  text: `Git tracks it, so it is no place for ${secretName}. Run \`git rm --cached ${file}\`, then \`init\`.`,
+  text: `Git tracks it, so it is no place for ${SECRET_NAME}. Run \`git rm --cached ${file}\`, then \`init\`.`,
 });

@@ -7,11 +7,11 @@ import type { Vars } from "../../../protocol/platform/vars.ts";
 import { isLocalVariable } from "../../local/variables.ts";
 import { describeError } from "../failure.ts";
 import type { Environment } from "./config.ts";
-import { type Draft, type Fault, lacking } from "./draft.ts";
+import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 import { secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
-export function* variableFaults(environment: Environment, draft: Draft): Generator<Fault> {
+export function* variableFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { file, settings } = environment;
   const vars: Record<string, string> = {};
   for (const [name, value] of Object.entries(settings.vars ?? {})) {
@@ -37,11 +37,11 @@ export function* variableFaults(environment: Environment, draft: Draft): Generat
 }
 
 /** Sets the regions, unless the project `hasTimberline`: its cluster may exist, and would not move. */
-export function* regionFaults(
+export function* regionIssues(
   { file, path, settings }: Environment,
   regions: string,
   hasTimberline: boolean,
-): Generator<Fault> {
+): Generator<SetupIssue> {
   const present = settings.vars?.TIMBERLINE_REGIONS;
   if (present === regions) return;
   if (present === undefined && !hasTimberline) {
@@ -54,7 +54,7 @@ Otherwise leave out --regions, and run \`timberline members set ${regions}\`.`;
   yield { file, text };
 }
 
-const unknownVariable = (file: string, name: string): Fault => ({
+const unknownVariable = (file: string, name: string): SetupIssue => ({
   file,
   isWarning: true,
   text: `Timberline has no variable ${name}. Check its spelling.`,
@@ -64,7 +64,7 @@ const unknownVariable = (file: string, name: string): Fault => ({
 const localOnly = ["TIMBERLINE_LOCAL", "TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
 
 /** Checks `.dev.vars` or the `.env` files. Each overrides the configuration and the files before it. */
-function* localFaults(files: readonly string[], draft: Draft, configured: Vars): Generator<Fault> {
+function* localFaults(files: readonly string[], draft: Draft, configured: Vars): Generator<SetupIssue> {
   const vars = { ...configured };
   const origins = new Map<string, string>();
   for (const file of files) {

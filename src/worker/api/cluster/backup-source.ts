@@ -18,7 +18,7 @@ export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
  * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was begun is still read
  * to its end.
  */
-const queriesMax = 900;
+const QUERIES_MAX = 900;
 
 /** Rows, their node, and the index up to which that node could give rows. */
 export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
@@ -65,7 +65,7 @@ export class BackupSource {
       for await (const section of this.sectionsOf(page, reached)) {
         yield encodeSection(section);
         if (section.kind === "rows") reached = section.upTo;
-        if (section.kind === "rows" && reached < page.index && this.queries >= queriesMax) return;
+        if (section.kind === "rows" && reached < page.index && this.queries >= QUERIES_MAX) return;
       }
       const endMin = Math.max(page.index, this.endMin);
       if (reached === endMin) break;

@@ -3,7 +3,7 @@ import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import { toIndex } from "../../../core/raft/types.ts";
 import { naturalParameter, shardQuery } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { RequestContext } from "../../../routing/context.ts";
@@ -15,7 +15,7 @@ import { reachShard } from "./cluster-status.ts";
 import { SalvageSource } from "./salvage-source.ts";
 import { shardWith } from "./survivors.ts";
 
-const backupType = "application/vnd.timberline.backup";
+const BACKUP_TYPE = "application/vnd.timberline.backup";
 
 const backupQuery = queryWith({
   after: naturalParameter().default(0).meta({
@@ -40,7 +40,7 @@ export const backupCluster = route({
   responses: {
     200: {
       description: "The backup, or its rest. `timberline backup` and `timberline restore` know the format.",
-      content: { [backupType]: binary() },
+      content: { [BACKUP_TYPE]: binary() },
     },
   },
   async handle({ c, api, query, context }) {
@@ -58,7 +58,7 @@ export const backupCluster = route({
         ? { since: 0, salvagedFrom: source.from }
         : { since: await firstBackupAt(inShard()) };
     return c.body(streamOf(source.sectionsAfter(after, first, head)), 200, {
-      "Content-Type": backupType,
+      "Content-Type": BACKUP_TYPE,
       "Cache-Control": "no-store",
       "Timberline-Index": String(first.index),
     });
@@ -76,7 +76,7 @@ async function firstBackupAt({ api, call, shard }: RequestContext): Promise<numb
     const outcome = await api.router.command(call, shard, createCommand(BACKUPS_LOG));
     return isRefused(outcome) ? 0 : outcome.state.createdAt;
   } catch (error) {
-    if (error instanceof Problem && error.kind === "storage-full") return 0;
+    if (error instanceof ProblemError && error.kind === "storage-full") return 0;
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { isMember } from "../../../core/raft/configuration.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
@@ -17,7 +17,7 @@ export interface ShardReport {
 /** How often a status check asks again while nodes of a new shard are not initialized, and the pause before each time, ms. */
 const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, ms. */
-const answerMs = 1_000;
+const ANSWER_MS = 1_000;
 
 /** Waits only briefly for a minority of the nodes. An operator asks most often while a region hangs. */
 export function withGrace(ctx: RequestContext): RequestContext {
@@ -45,7 +45,7 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
   const { api, call, shard } = ctx;
   let status = await askMembers(ctx, leftMs(ctx), heard);
   // A shard is known a moment before its nodes are initialized. That moment must not look like an outage.
-  for (let asks = 0; asks < retry.asksMax && hasUninitialized(status) && leftMs(ctx) > answerMs; asks += 1) {
+  for (let asks = 0; asks < retry.asksMax && hasUninitialized(status) && leftMs(ctx) > ANSWER_MS; asks += 1) {
     await api.world.sleep(retry.pauseMs);
     status = await askMembers(ctx, leftMs(ctx), heard);
   }
@@ -135,7 +135,7 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
   }
   const ids = shardsKnown(ctx).map(({ name }) => shardIdOf(name));
   const detail = `The cluster ${ctx.shard.name} has no shard ${id}, only: ${ids.join(", ")}.`;
-  throw new Problem("shard-not-found", detail);
+  throw new ProblemError("shard-not-found", detail);
 }
 
 /** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */

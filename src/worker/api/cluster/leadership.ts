@@ -1,6 +1,6 @@
 import type { NodeId, Term } from "../../../core/raft/types.ts";
 import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isLocal } from "../../../protocol/platform/vars.ts";
@@ -8,7 +8,7 @@ import type { Status } from "../../../protocol/transport/status.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../protocol/transport/time.ts";
 import { askShard, leftMs, newest, type RequestContext } from "../../../routing/context.ts";
 import { nodeNotFound } from "../../../routing/refusal.ts";
-import { membersFound, statusOf } from "../../../routing/shard-status.ts";
+import { fetchNodeStatus, membersFound } from "../../../routing/shard-status.ts";
 import { authorize } from "../../auth/auth.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import type { Route } from "../../http/lazy-app.ts";
@@ -17,9 +17,9 @@ import { contextOf } from "../../http/request-context.ts";
 import { reachShard, statusOfShard } from "./cluster-status.ts";
 
 /** The pause between two checks for the new leader, ms. */
-const pollMs = 50;
+const POLL_MS = 50;
 /** The most attempts at one transfer. */
-const asksMax = 3;
+const ASKS_MAX = 3;
 
 const leaderInput = z
   .strictObject({ node: z.int().min(1).describe("The number of the member that becomes the leader.") })
@@ -55,12 +55,12 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
   const { api, call, shard } = ctx;
   const { router, world } = api;
   const patienceMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
-  for (let asked = 0; asked < asksMax && world.now() < call.deadline; asked += 1) {
+  for (let asked = 0; asked < ASKS_MAX && world.now() < call.deadline; asked += 1) {
     await router.toLeader(call, shard, { kind: "transfer", to });
     const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
-  throw new Problem("transfer-failed", `Node ${to} did not become the leader.`);
+  throw new ProblemError("transfer-failed", `Node ${to} did not become the leader.`);
 }
 
 /** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
@@ -74,9 +74,9 @@ async function termLed(
     const member = membership.present(shard).members.find((candidate) => candidate.id === id);
     if (member === undefined) throw nodeNotFound(shard.name, id);
     // Asks only this member, because another member that hangs would delay the answer.
-    const status = await statusOf(call.nodes, member, until - world.now());
+    const status = await fetchNodeStatus(call.nodes, member, until - world.now());
     if (typeof status !== "string" && status.role === "leader") return status.currentTerm;
-    await world.sleep(Math.min(pollMs, Math.max(0, until - world.now())));
+    await world.sleep(Math.min(POLL_MS, Math.max(0, until - world.now())));
   }
   return null;
 }
@@ -98,7 +98,7 @@ export const abortNode: Route = (routes, api, { method, path }) => {
     if (id === "leader") await keepAwake(ctx);
     const status = await statusOfShard(ctx);
     const node = id === "leader" ? status.leader?.identity.id : id;
-    if (node === undefined) throw new Problem("no-leader", "There is no leader now.");
+    if (node === undefined) throw new ProblemError("no-leader", "There is no leader now.");
     const member = membersFound(status, ctx.shard).find((candidate) => candidate.id === node);
     if (member === undefined) throw nodeNotFound(ctx.shard.name, node);
     await ctx.call.nodes.abort(member, erase !== undefined);
@@ -123,7 +123,7 @@ async function successor(ctx: RequestContext, term: Term): Promise<Status> {
   while (leftMs(ctx) > 0) {
     const { leader } = await statusOfShard(ctx);
     if (leader !== null && leader.currentTerm > term) return leader;
-    await ctx.api.world.sleep(pollMs);
+    await ctx.api.world.sleep(POLL_MS);
   }
-  throw new Problem("no-leader", "The leader crashed, and there is no other yet.");
+  throw new ProblemError("no-leader", "The leader crashed, and there is no other yet.");
 }

@@ -1,10 +1,10 @@
 import { type Configuration, isMember } from "../../../core/raft/configuration.ts";
-import type { MembersChange } from "../../../core/raft/membership.ts";
+import type { ConfigurationChange } from "../../../core/raft/membership.ts";
 import { type NodeId, toIndex } from "../../../core/raft/types.ts";
 import { nodeIds, shardQuery } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { assertWithin, NODES_MAX } from "../../../protocol/platform/placement.ts";
+import { assertInJurisdiction, NODES_MAX } from "../../../protocol/platform/placement.ts";
 import { regions } from "../../../protocol/platform/regions.ts";
 import type { MembersAnswer, MembersRefused, NodeAddress } from "../../../protocol/transport/requests.ts";
 import { leaveTombstones, reachingAll, startPrepared } from "../../../routing/bootstrap.ts";
@@ -82,14 +82,14 @@ export const changeMembers = route({
 });
 
 /** The pause between two attempts to change the members, ms. */
-const retryMs = 50;
+const RETRY_MS = 50;
 
 type AskedChange = z.infer<typeof membersInput>;
 
 /** Begins a change of members. Throws the `problems` above, and those of `Router.toLeader`. */
 async function change(ctx: RequestContext, asked: AskedChange): Promise<Response> {
   const locations = asked.add.map(({ region }) => region);
-  assertWithin(ctx.call.env, locations, "The body", "invalid-body");
+  assertInJurisdiction(ctx.call.env, locations, "The body", "invalid-body");
   for (;;) {
     const { answer, added } = await attempt(ctx, asked);
     if (answer.kind === "members") {
@@ -97,8 +97,8 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
       const output: z.infer<typeof membersOutput> = { configuration, added };
       return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
     }
-    if (leftMs(ctx) <= retryMs || !passes(answer, asked)) throw refusalProblem(ctx.shard, asked, answer);
-    await ctx.api.world.sleep(retryMs);
+    if (leftMs(ctx) <= RETRY_MS || !passes(answer, asked)) throw refusalProblem(ctx.shard, asked, answer);
+    await ctx.api.world.sleep(RETRY_MS);
   }
 }
 
@@ -112,7 +112,7 @@ async function attempt(
   asked: AskedChange,
 ): Promise<{ readonly answer: MembersAnswer | MembersRefused; readonly added: NodeId[] }> {
   const { api, call, shard } = ctx;
-  const send = (change: MembersChange) => api.router.toLeader(call, shard, { kind: "members", change });
+  const send = (change: ConfigurationChange) => api.router.toLeader(call, shard, { kind: "members", change });
   const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
   // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
   const before = await send({ add: [], remove: [], expectedIndex });
@@ -165,27 +165,27 @@ async function setUpEach(
   return added;
 }
 
-function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefused): Problem {
+function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefused): ProblemError {
   const configuration = configurationOf(refused);
   switch (refused.reason) {
     case "not-ready":
-      return new Problem("unavailable", "The leader has only just begun its term, or woken up.");
+      return new ProblemError("unavailable", "The leader has only just begun its term, or woken up.");
     case "change-in-progress":
-      return new Problem("members-change-in-progress", "Another change of the members is in progress.", {
+      return new ProblemError("members-change-in-progress", "Another change of the members is in progress.", {
         members: { configuration },
       });
     case "used-id":
       throw new Error("a number of the leader's own choice was used before");
     case "stale-configuration": {
       const detail = `The configuration in force has the index ${refused.configurationIndex}.`;
-      return new Problem("stale-configuration", detail, { members: { configuration } });
+      return new ProblemError("stale-configuration", detail, { members: { configuration } });
     }
     case "no-such-member": {
       const nonMember = asked.remove.find((id) => !isMember(refused.configuration, id)) ?? 0;
       return nodeNotFound(shard.name, nonMember);
     }
     case "no-quorum":
-      return new Problem(
+      return new ProblemError(
         "members-silent",
         "No majority of the voters that would be left has answered recently.",
       );
@@ -194,7 +194,7 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
   }
 }
 
-function clusterSize(size: number): Problem {
+function clusterSize(size: number): ProblemError {
   const detail = `The cluster would have ${size} members; it can have 1 to ${NODES_MAX}.`;
-  return new Problem("cluster-size", detail, { members: { members_max: NODES_MAX } });
+  return new ProblemError("cluster-size", detail, { members: { members_max: NODES_MAX } });
 }

@@ -1,5 +1,5 @@
 import { clusterName } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { reachingAll } from "../../../routing/bootstrap.ts";
 import { leftMs } from "../../../routing/context.ts";
@@ -35,11 +35,11 @@ export const purgeCluster = route({
   async handle({ c, body: { name }, context }) {
     const ctx = await context();
     if (name === ctx.shard.name)
-      throw new Problem(
+      throw new ProblemError(
         "cluster-in-use",
         `${name} is the cluster that this Worker serves. Nothing was erased.`,
       );
-    const purged = purging.purgeCluster(ctx.call, shardOf(name, ctx.shard.regions));
+    const purged = purging.eraseCluster(ctx.call, shardOf(name, ctx.shard.regions));
     return c.json(
       await reachingAll(leftMs(ctx), purged, `Not all of ${name} is erased yet. Purge it again.`),
     );

@@ -1,24 +1,24 @@
 /** The state of handlers in the body of a restore. A leader trusts what it has stored, so all is checked. */
 import { EARLIER_INCARNATION } from "../../../core/handlers/restore.ts";
-import { HANDLER_NAME, LETTER_COPY_BYTES_MAX } from "../../../core/handlers/state.ts";
+import { handlerNamePattern, LETTER_COPY_BYTES_MAX } from "../../../core/handlers/state.ts";
 import { ENTRY_BYTES_MAX } from "../../../core/log/limits.ts";
 import { SLOTS } from "../../../core/log/slot.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
 import { isEmitProducerId } from "../../../protocol/http/producer-id.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import { isBatch, natural, seq, time, unpacked } from "./restore-values.ts";
+import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
 
-const handler = z.string().regex(HANDLER_NAME);
+const handler = z.string().regex(handlerNamePattern);
 const error = z.string().max(16_384);
 
 const replay = z.strictObject({
-  at: time,
+  at: timeSchema,
   from: z.strictObject({ timestamp: z.number() }).or(z.strictObject({ seq: natural })),
   emits: z.boolean(),
 });
 
 const control = z.strictObject({
-  createdAt: time,
+  createdAt: timeSchema,
   from: z.number(),
   secrets: z
     .array(z.tuple([natural.max(SLOTS - 1), z.string().min(1).max(256)]))
@@ -26,8 +26,8 @@ const control = z.strictObject({
     .max(256),
   isPaused: z.boolean(),
   replay: replay.nullable(),
-  resumedAt: time,
-  changedAt: time,
+  resumedAt: timeSchema,
+  changedAt: timeSchema,
 });
 
 /** It goes to every shard. */
@@ -35,12 +35,12 @@ export const controlInput = z.strictObject({ kind: z.literal("control"), handler
 
 const retry = z.strictObject({
   error,
-  since: time,
-  at: time,
+  since: timeSchema,
+  at: timeSchema,
   failures: natural,
   attempts: natural,
-  backoff: z.strictObject({ until: time, ms: time }).nullable(),
-  resumedAt: time,
+  backoff: z.strictObject({ until: timeSchema, ms: timeSchema }).nullable(),
+  resumedAt: timeSchema,
 });
 
 const output = z
@@ -55,7 +55,7 @@ const output = z
 
 const outbox = z.strictObject({
   index: natural,
-  decidedAt: time,
+  decidedAt: timeSchema,
   producer: z.string().refine(isEmitProducerId, "must be the producer of a handler"),
   outputs: z.array(output).max(1_024),
   letters: z.tuple([]),
@@ -63,13 +63,13 @@ const outbox = z.strictObject({
 });
 
 /** The leader must still be able to add an error to a cursor. */
-const valueBytesMax = ENTRY_BYTES_MAX - 100_000;
+const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
 
 const encoded = (schema: z.ZodType) =>
   z
     .instanceof(Uint8Array)
     .refine(
-      (value) => value.length <= valueBytesMax && schema.safeParse(unpacked(value)[0]).success,
+      (value) => value.length <= VALUE_BYTES_MAX && schema.safeParse(unpacked(value)[0]).success,
       "is damaged or too large",
     );
 
@@ -82,7 +82,7 @@ const cursor = z.strictObject({
   singlyUntil: seq,
   lostCalls: natural,
   retry: retry.nullable(),
-  replayedAt: time,
+  replayedAt: timeSchema,
   outbox: outbox.nullable(),
   replay: replay.extend({ log: natural }).nullable(),
   redrives: z.array(z.strictObject({ after: letterId, last: letterId })),
@@ -100,14 +100,14 @@ const letter = z.strictObject({
   log: logName,
   seq,
   count: z.int().min(1),
-  timestamp: time.nullable(),
+  timestamp: timeSchema.nullable(),
   record: z
     .instanceof(Uint8Array)
     .refine((copy) => copy.length <= LETTER_COPY_BYTES_MAX && isBatch(copy, 1), "is damaged or too large")
     .nullable(),
   error,
   attempts: natural,
-  failedAt: time,
+  failedAt: timeSchema,
   emits: z.boolean(),
 });
 
@@ -117,5 +117,5 @@ export const expired = z.strictObject({
   log: z.literal(EARLIER_INCARNATION),
   from: seq,
   until: seq,
-  lastUsedAt: time,
+  lastUsedAt: timeSchema,
 });

@@ -4,12 +4,12 @@ import { CodecError, unpack } from "../../../core/log/packed.ts";
 import { BatchReader } from "../../../core/log/records.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { decodeText, isUtf8, parseJson } from "../../../protocol/http/parse-json.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 
 export const natural = z.int().min(0);
 export const seq = natural.max(RESTORED_SEQ_MAX).transform(toSeq);
-export const time = natural.max(EXPIRES_AT_MAX);
+export const timeSchema = natural.max(EXPIRES_AT_MAX);
 
 /** Whether bytes are a stored batch of `count` records. */
 export function isBatch(records: Uint8Array, count: number): boolean {
@@ -38,22 +38,22 @@ function isJson(value: Uint8Array): boolean {
     parseJson(decodeText(value));
     return true;
   } catch (error) {
-    if (error instanceof Problem) return false;
+    if (error instanceof ProblemError) return false;
     throw error;
   }
 }
 
 /** The most members of all arrays and maps, which take much memory. A step has fewer than 100. */
-const membersMax = 100 * RESTORE_STEPS_MAX;
+const MEMBERS_MAX = 100 * RESTORE_STEPS_MAX;
 
 /** Decodes MessagePack. Throws the problem `invalid-body`. */
 export function unpacked(body: Uint8Array): readonly unknown[] {
-  if (membersIn(body) > membersMax) throw new Problem("invalid-body", "The body has too many values.");
+  if (membersIn(body) > MEMBERS_MAX) throw new ProblemError("invalid-body", "The body has too many values.");
   try {
     return unpack(body);
   } catch (cause) {
     if (!(cause instanceof CodecError)) throw cause;
-    throw new Problem("invalid-body", `The body can't be read: ${cause.message}.`, { cause });
+    throw new ProblemError("invalid-body", `The body can't be read: ${cause.message}.`, { cause });
   }
 }
 

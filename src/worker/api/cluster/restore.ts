@@ -20,7 +20,7 @@ import { readBody } from "../../http/body.ts";
 import { settingInputs } from "../logs/schemas.ts";
 import { controlInput, cursorStep, expired, letterStep } from "./restore-handlers.ts";
 import { restoreControl, takeSteps } from "./restore-steps.ts";
-import { isBatch, natural, seq, time, unpacked } from "./restore-values.ts";
+import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
 
 const partlyDone = z
   .object({ done: z.int().describe("How many of the first steps are done. At least one is.") })
@@ -89,7 +89,7 @@ const begin = z.strictObject({
   kind: z.literal("begin"),
   start: seq,
   beyond: seq,
-  createdAt: time,
+  createdAt: timeSchema,
   contentType: z.string().refine(isMediaType, "must be a media type").nullable(),
   fork: z.strictObject({ sourceName: logName, anchor: seq, subOffset: natural }).nullable(),
   archive: archive.optional(),
@@ -101,7 +101,7 @@ const batch = z
     start: seq,
     // The Durable Streams API takes more records at once than the native API. Each record has at least one byte.
     count: z.int().min(1).max(ENTRY_BYTES_MAX),
-    timestamp: time,
+    timestamp: timeSchema,
     records: z.instanceof(Uint8Array),
     producer,
   })
@@ -117,7 +117,7 @@ const consumer = z.strictObject({
 });
 
 /** More than a record without headers adds to its value, bytes. */
-const framingBytes = 64;
+const FRAMING_BYTES = 64;
 
 const snapshot = z.strictObject({
   kind: z.literal("snapshot"),
@@ -125,7 +125,7 @@ const snapshot = z.strictObject({
   value: z
     .instanceof(Uint8Array)
     .refine(
-      (value) => value.length <= APP_SNAPSHOT_BYTES_MAX + framingBytes && isBatch(value, 1),
+      (value) => value.length <= APP_SNAPSHOT_BYTES_MAX + FRAMING_BYTES && isBatch(value, 1),
       "is damaged or too large",
     ),
 });
@@ -142,7 +142,7 @@ const finish = z.strictObject({
     expired: expired.exactOptional(),
     ...settings,
   }),
-  timestamp: time,
+  timestamp: timeSchema,
   producer,
   deleted: z.boolean(),
 });

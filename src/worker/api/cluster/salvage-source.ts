@@ -4,7 +4,7 @@ import { firstSlotsOf, type Slots } from "../../../core/log/slot.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
 import { votersIn } from "../../../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../../../core/raft/types.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
@@ -41,7 +41,7 @@ export class SalvageSource extends BackupSource {
     try {
       return await super.firstAfter(after);
     } catch (error) {
-      if (!(error instanceof Problem) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
+      if (!(error instanceof ProblemError) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
     }
     this.#isLed = false;
     this.#survivors = await survivorsOf(this.context());
@@ -86,8 +86,8 @@ export class SalvageSource extends BackupSource {
     return page;
   }
 
-  #changed(): Problem {
-    return new Problem(
+  #changed(): ProblemError {
+    return new ProblemError(
       "no-leader",
       `The log of ${this.context().shard.name}/${this.#node} has changed. Ask again.`,
     );

@@ -1,7 +1,7 @@
-import { firstSlotOf, shardIdAt, shardsMax } from "../../../core/log/slot.ts";
+import { firstSlotOf, SHARDS_MAX, shardIdAt } from "../../../core/log/slot.ts";
 import { isMember } from "../../../core/raft/configuration.ts";
 import { shardId } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { SplitRefusal, SplitRequest } from "../../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../../routing/context.ts";
@@ -49,7 +49,7 @@ export const cancelSplit = route({
 
 const refusals: Readonly<Record<SplitRefusal, string>> = {
   "split-in-progress": "The shard's last split is not complete yet.",
-  "too-many-shards": `The shard is as small as a shard can be: a cluster has at most ${shardsMax} equal ones.`,
+  "too-many-shards": `The shard is as small as a shard can be: a cluster has at most ${SHARDS_MAX} equal ones.`,
   "change-in-progress": "The members of the shard are changing.",
   "members-silent":
     "A member of the shard does not answer, and a split needs all. Replace that member first.",
@@ -64,7 +64,7 @@ async function send(
   const request: SplitRequest = { kind: "split", ...asked };
   const answer = await api.router.toLeader(call, shard, request);
   if (answer.kind === "split") return { into: shardIdAt(answer.at) };
-  throw new Problem("split-refused", refusals[answer.reason]);
+  throw new ProblemError("split-refused", refusals[answer.reason]);
 }
 
 /** The fields of a shard's status that tell of its splits. A shard that neither splits nor needs to has none of them. */

@@ -1,7 +1,7 @@
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { suffrageOf } from "../../../core/raft/configuration.ts";
 import { shardQuery } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { jurisdictionOf } from "../../../protocol/platform/placement.ts";
 import { accountLimits, describeLimit } from "../../../protocol/transport/account-limit.ts";
@@ -10,7 +10,7 @@ import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { handlerSummary, handlersIn } from "../handlers/state.ts";
+import { handlerSummary, knownHandlers } from "../handlers/state.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";
@@ -32,7 +32,7 @@ async function statusOf(given: RequestContext, id: string | undefined): Promise<
   const transfers = statuses.flatMap(({ lastTransfer }) => lastTransfer ?? []);
   const { configuration, members, ...state } = stateOf(shown);
   const jurisdiction = jurisdictionOf(call.env);
-  const handlers = handlersIn(reports).map(({ logs: _, ...summary }) => summary);
+  const handlers = knownHandlers(reports).map(({ logs: _, ...summary }) => summary);
   return {
     name: shard.name,
     ...(jurisdiction && { jurisdiction }),
@@ -97,17 +97,20 @@ function summaryOf(report: ShardReport): ShardOutput {
 /** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
 export function assertBootstrapped(reports: readonly [ShardReport, ...ShardReport[]]): void {
   if (reports.every(({ status }) => status.emptiness === "new"))
-    throw new Problem("cluster-not-found", `The cluster ${reports[0].shard.name} is not bootstrapped yet.`);
+    throw new ProblemError(
+      "cluster-not-found",
+      `The cluster ${reports[0].shard.name} is not bootstrapped yet.`,
+    );
 }
 
 /** The state of each member. */
-export const memberStates = ({ shard, status }: ShardReport): Member[] =>
+export const memberStates = ({ shard, status }: ShardReport): MemberOutput[] =>
   membersFound(status, shard).map((member) => memberOf(member, status));
 
 function memberOf(
   { id, region }: NodeAddress,
   { found, errors, leader, configuration }: ShardStatus,
-): Member {
+): MemberOutput {
   const suffrage = configuration === null ? "voter" : suffrageOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
   // What the leader knew of this member's log is no longer true.
@@ -278,7 +281,7 @@ const memberOutput = z
     description: "A member, as it and the leader report it. What is not known is left out.",
   });
 
-export type Member = z.infer<typeof memberOutput>;
+export type MemberOutput = z.infer<typeof memberOutput>;
 
 const shardOutput = z
   .object({

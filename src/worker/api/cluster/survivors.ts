@@ -1,4 +1,4 @@
-import { firstSlotOf, SLOTS, type Slots, shardsMax } from "../../../core/log/slot.ts";
+import { firstSlotOf, SHARDS_MAX, SLOTS, type Slots } from "../../../core/log/slot.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
 import type { Salvaged } from "../../../protocol/transport/salvage.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
@@ -51,14 +51,14 @@ export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
 type Candidate = Omit<NonNullable<Salvaged["splits"]>[number], "isSplit">;
 
 /** How many slots in a row may begin a shard. A split that was cancelled moves the next one by a slot. */
-const attemptsMax = 4;
+const ATTEMPTS_MAX = 4;
 
 /** All splits that a shard can have made. A survivor may know none of them: it may have been removed long ago. */
 export function possibleSplits(regions: readonly string[]): readonly Candidate[] {
-  return Array.from({ length: shardsMax * attemptsMax }, (_, nth) => {
-    const at = (Math.floor(nth / attemptsMax) * SLOTS) / shardsMax + (nth % attemptsMax);
+  return Array.from({ length: SHARDS_MAX * ATTEMPTS_MAX }, (_, nth) => {
+    const at = (Math.floor(nth / ATTEMPTS_MAX) * SLOTS) / SHARDS_MAX + (nth % ATTEMPTS_MAX);
     return { at, regions, isReleased: false };
-  }).filter(({ at }) => at >= attemptsMax);
+  }).filter(({ at }) => at >= ATTEMPTS_MAX);
 }
 
 /**

@@ -2,9 +2,9 @@ import { TENANTS_LOG } from "../../../core/log/limits.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { createCommand } from "../../../core/log/state.ts";
-import { limitsIn, limitsJson } from "../../../protocol/auth/claims.ts";
+import { limitsIn, limitsSchema } from "../../../protocol/auth/claims.ts";
 import { logPrefix } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { Answer, QueryAnswer, UsagePart, UsageQuery } from "../../../protocol/transport/requests.ts";
 import type { TenantMeasures } from "../../../protocol/transport/status.ts";
@@ -24,10 +24,10 @@ import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.
 import { countShards, statusOfCluster } from "./cluster-status.ts";
 
 /** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
-const pageMax = 20;
+const PAGE_MAX = 20;
 
 /** How long the members may take to report on the tenants, ms. */
-const activityMs = 2_000;
+const ACTIVITY_MS = 2_000;
 
 const tenantParams = z.object({
   prefix: logPrefix.meta({
@@ -50,7 +50,7 @@ const example = {
 const tenantOutput = z
   .object({
     prefix: z.string().describe("The prefix of its tokens. Empty: the tokens for all logs."),
-    limits: limitsJson,
+    limits: limitsSchema,
     logs: count("Logs whose names begin with the prefix."),
     bytes: count("What these logs hold, as `limits.bytes` counts it."),
     complete: z.boolean().describe("False: it has more logs than were counted."),
@@ -83,7 +83,7 @@ export const listTenants = route({
   responses: { 200: json("Tenants, in the order of their prefixes.", tenantsOutput) },
   async handle({ c, query: { cursor: after = null }, context }) {
     const ctx = await context();
-    const range = { prefix: "", after, limit: pageMax + 1 };
+    const range = { prefix: "", after, limit: PAGE_MAX + 1 };
     const stored = { kind: "metadata-list", name: TENANTS_LOG, ...range } as const;
     const { result } = await ask(ctx, stored, newest);
     const entries = result.kind === "metadata-list" ? result.entries : [];
@@ -93,10 +93,10 @@ export const listTenants = route({
       .filter((prefix) => (after === null || prefix > after) && logPrefix.safeParse(prefix).success)
       .sort();
     const limited = entries.filter(({ value }) => hasLimits(decodeLimits(value))).map(({ key }) => key);
-    const page = all.slice(0, pageMax);
+    const page = all.slice(0, PAGE_MAX);
     const shown = page.filter((prefix) => limited.includes(prefix) || active.includes(prefix));
-    const tenants = (await usageOf(ctx, shown, newest)).map((usage) => tenantOf(usage, reported));
-    return c.json({ tenants, cursor: all.length > pageMax ? cursorOf(page.at(-1) ?? "") : null });
+    const tenants = (await fetchUsage(ctx, shown, newest)).map((usage) => tenantOf(usage, reported));
+    return c.json({ tenants, cursor: all.length > PAGE_MAX ? cursorOf(page.at(-1) ?? "") : null });
   },
 });
 
@@ -111,7 +111,7 @@ export const getTenant = route({
   responses: { 200: json("The tenant.", tenantOutput) },
   async handle({ c, params, grant, context }) {
     const ctx = await context();
-    const usages = await usageOf(ctx, [params.prefix], newest);
+    const usages = await fetchUsage(ctx, [params.prefix], newest);
     const reported = grant.prefix === "" ? await activityOf(ctx) : [];
     return c.json(usages.map((usage) => tenantOf(usage, reported))[0]);
   },
@@ -125,8 +125,8 @@ export const limitTenant = route({
   allows: "admin",
   problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
-  body: limitsJson,
-  responses: { 200: json("Its limits now.", limitsJson) },
+  body: limitsSchema,
+  responses: { 200: json("Its limits now.", limitsSchema) },
   async handle({ c, params: { prefix }, body, context }) {
     await storeLimits(await context(), prefix, encodeLimits(limitsIn(body)));
     return c.json(body);
@@ -142,7 +142,7 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
       await storeIn(there, key, value);
       return [];
     } catch (problem) {
-      if (!(problem instanceof Problem)) throw problem;
+      if (!(problem instanceof ProblemError)) throw problem;
       return [{ id: shardIdOf(there.shard.name), problem }];
     }
   });
@@ -154,7 +154,7 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
   const kind = ["no-leader", "outcome-unknown"].includes(problem.kind) ? "cluster-incomplete" : problem.kind;
   const ids = failed.map(({ id }) => id).join(", ");
   const detail = `${problem.message} These shards may still have the old limits: ${ids}. Send the same request again.`;
-  throw new Problem(kind, detail, problem.options);
+  throw new ProblemError(kind, detail, problem.options);
 }
 
 async function storeIn(there: RequestContext, key: string, value: Uint8Array): Promise<void> {
@@ -162,7 +162,7 @@ async function storeIn(there: RequestContext, key: string, value: Uint8Array): P
   try {
     await execute(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
-    if (!(error instanceof Problem && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
+    if (!(error instanceof ProblemError && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
     // The newer change may be this one: a shard inherits what was stored just before its split.
     const { stored } = await storedIn(there, key, newest);
     if (String(stored) !== String(value)) throw error;
@@ -179,13 +179,13 @@ async function storedIn(there: RequestContext, prefix: string, fresh: Freshness)
 
 /** What the members report about tenants. Only the cluster's owner may ask: no tenant pays for this work. */
 async function activityOf({ api, call, shard }: RequestContext): Promise<readonly TenantMeasures[]> {
-  const deadline = api.world.now() + activityMs;
+  const deadline = api.world.now() + ACTIVITY_MS;
   const reports = await statusOfCluster({ api, call: { ...call, deadline }, shard });
   const statuses = reports.flatMap(({ status }) => status.statuses);
   return statuses.flatMap(({ measures }) => measures?.tenants ?? []);
 }
 
-function tenantOf(usage: Usage, measures: readonly TenantMeasures[]): TenantOutput {
+function tenantOf(usage: TenantUsage, measures: readonly TenantMeasures[]): TenantOutput {
   const own = measures.filter(({ tenant }) => tenant === usage.prefix);
   const sum = (name: Exclude<keyof TenantMeasures, "tenant">): number =>
     Math.round(own.reduce((total, one) => total + (one[name] ?? 0), 0));
@@ -199,21 +199,21 @@ function tenantOf(usage: Usage, measures: readonly TenantMeasures[]): TenantOutp
 }
 
 /** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
-export type Usage = Omit<TenantOutput, "activity">;
+export type TenantUsage = Omit<TenantOutput, "activity">;
 
 /**
  * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
  * for one call for each tenant of a page in each of 16 shards. Only the first call to a shard is made even beyond this number.
  */
-const callsMax = 400;
+const CALLS_MAX = 400;
 
 /** Counts the logs of these prefixes. Throws the problems of `Router.query`. */
-export function usageOf(
+export function fetchUsage(
   ctx: RequestContext,
   prefixes: readonly string[],
   fresh: Freshness,
-): Promise<Usage[]> {
-  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, callsMax / prefixes.length, fresh)));
+): Promise<TenantUsage[]> {
+  return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, CALLS_MAX / prefixes.length, fresh)));
 }
 
 /** The limits are those of the first shard: all shards have the same. */
@@ -222,7 +222,7 @@ async function counted(
   prefix: string,
   budget: number,
   fresh: Freshness,
-): Promise<Usage> {
+): Promise<TenantUsage> {
   const { stored, index } = await storedIn(ctx, prefix, fresh);
   const { appendsPerSecond, ...others } = stored === null ? noLimits : decodeLimits(stored);
   const limits = { appends_per_second: appendsPerSecond, ...others };

@@ -111,7 +111,7 @@ const countOutput = z
 const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
 
 /** The most steps of a count in one request. Each is a call to a leader, for some hundred logs. */
-const stepsMax = 20;
+const STEPS_MAX = 20;
 
 /** `GET /v1/handlers/{handler}/replay`. */
 export const countReplay = route({
@@ -149,7 +149,7 @@ async function countPage(
   for (let step = 0; ; step += 1) {
     const shard = shardsKnown(ctx).find(({ name }) => firstSlotOf(name) >= slot);
     if (shard === undefined) return { records, cursor: null };
-    if (step === stepsMax || (step > 0 && leftMs(ctx) < spareMs))
+    if (step === STEPS_MAX || (step > 0 && leftMs(ctx) < spareMs))
       return { records, cursor: cursorOf(after === null ? `${slot}` : `${slot} ${after}`) };
     const count = await inquire({ ...ctx, shard }, handler, { kind: "count", log: null, from, after });
     records += count.records;

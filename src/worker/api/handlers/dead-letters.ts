@@ -1,7 +1,7 @@
 import { type Letter, letterId, letterPrefix } from "../../../core/handlers/state.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { pageBytes } from "../../../protocol/records/page-body.ts";
 import { recordOutput } from "../../../protocol/records/schemas.ts";
@@ -21,8 +21,8 @@ import {
 } from "./operations.ts";
 
 /** The most letters in a page, and that a request reads from all shards together. One takes up to 10 kB. */
-const pageMax = 100;
-const readMax = 400;
+const PAGE_MAX = 100;
+const READ_MAX = 400;
 
 const selectionFields = {
   log: logName.optional().meta({ description: "Only the letters of this log." }),
@@ -61,7 +61,7 @@ async function pageOf(
     prefix: log === undefined ? "" : letterPrefix(log, seq),
     after: cursor ?? null,
     // Only one shard has the letters of a log.
-    limit: log === undefined ? Math.min(limit, Math.ceil(readMax / shardsKnown(ctx).length)) : limit,
+    limit: log === undefined ? Math.min(limit, Math.ceil(READ_MAX / shardsKnown(ctx).length)) : limit,
   } as const;
   const listed = new Map<string, readonly Letter[]>();
   const lists = await inEachShard(ctx, async (there) => {
@@ -78,7 +78,7 @@ async function pageOf(
 
   if (ids.length === 0 && cursor === undefined && log !== undefined) {
     if (seq !== undefined)
-      throw new Problem(
+      throw new ProblemError(
         "dead-letter-not-found",
         `${handler} has no dead letter for record ${seq} of ${log}.`,
       );
@@ -133,9 +133,9 @@ export const listDeadLetters = route({
   params: handlerParams,
   query: queryWith({
     ...selectionFields,
-    limit: naturalParameter(1, pageMax)
-      .default(pageMax)
-      .meta({ description: "The most letters in a page.", default: pageMax }),
+    limit: naturalParameter(1, PAGE_MAX)
+      .default(PAGE_MAX)
+      .meta({ description: "The most letters in a page.", default: PAGE_MAX }),
   }),
   responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
   async handle({ c, params: { handler }, query, context }) {
@@ -152,7 +152,7 @@ const selectedOutput = z
 const selectionRoute = (kind: "redrive" | "dismiss", summary: string, description: string) =>
   route({
     summary,
-    description: `${description} The body \`{}\` selects all letters. One request takes up to ${pageMax}: send it again with its \`cursor\`.`,
+    description: `${description} The body \`{}\` selects all letters. One request takes up to ${PAGE_MAX}: send it again with its \`cursor\`.`,
     allows: "admin",
     problems: ["handler-not-found", "log-not-found", "dead-letter-not-found"],
     params: handlerParams,
@@ -160,7 +160,7 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
     responses: { 200: json("The leaders have taken the request.", selectedOutput) },
     async handle({ c, params: { handler }, body, context }) {
       const ctx = await context();
-      const { letters, cursor, listed, isDeclared } = await pageOf(ctx, handler, body, pageMax);
+      const { letters, cursor, listed, isDeclared } = await pageOf(ctx, handler, body, PAGE_MAX);
       if (kind === "redrive" && !isDeclared) throw handlerNotFound(handler);
       const inPage = new Set(letters.map(letterId));
       await changeEachShard(ctx, (there) => {

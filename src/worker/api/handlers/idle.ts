@@ -1,14 +1,14 @@
 import { naturalParameter } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { withoutDoubt } from "./operations.ts";
 
 /** The most times that one request asks each leader. A Worker may make only so many calls. */
-const roundsMax = 16;
+const ROUNDS_MAX = 16;
 
-const defaultWaitMs = 20_000;
+const DEFAULT_WAIT_MS = 20_000;
 
 const idleOutput = z
   .object({ idle: z.boolean().describe("False: they are still at work. Ask again.") })
@@ -24,8 +24,8 @@ export const handlersIdle = route({
   problems: ["handler-failed"],
   query: queryWith({
     wait: naturalParameter(0, 60_000)
-      .default(defaultWaitMs)
-      .meta({ description: "The longest wait, ms.", default: defaultWaitMs }),
+      .default(DEFAULT_WAIT_MS)
+      .meta({ description: "The longest wait, ms.", default: DEFAULT_WAIT_MS }),
   }),
   responses: { 200: json("Whether they are idle.", idleOutput) },
   async handle({ c, api, query: { wait, timeout_ms }, context }) {
@@ -40,7 +40,7 @@ export const handlersIdle = route({
  */
 async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> {
   let previous = "";
-  for (let round = 0; round < roundsMax; round += 1) {
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const progress = await inEachShard(ctx, (shard) => progressWhenIdle(shard, until));
     if (progress.includes(null)) return false;
     if (progress.length === 1 || String(progress) === previous) return true;
@@ -57,5 +57,5 @@ async function progressWhenIdle(ctx: RequestContext, until: number): Promise<num
   if (answer.state !== "failed") return answer.state === "idle" ? answer.progressIndex : null;
   const { name, status, position, failure } = answer.log;
   const where = `${answer.handler} is ${status} at record ${position} of ${name}`;
-  throw new Problem("handler-failed", `The handler ${where}: ${failure?.error}`);
+  throw new ProblemError("handler-failed", `The handler ${where}: ${failure?.error}`);
 }

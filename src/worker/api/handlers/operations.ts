@@ -1,6 +1,6 @@
 /** Sends an operator's request to the leaders of all shards. Each answers for its own logs. */
 import type { Replay } from "../../../core/handlers/state.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type {
   HandlerAnswer,
@@ -19,11 +19,14 @@ export const handlerParams = z.object({
     .meta({ description: "The name in the handler's declaration.", example: "invoicing" }),
 });
 
-export const handlerNotFound = (handler: string): Problem =>
-  new Problem("handler-not-found", `The Worker declares no handler ${handler}.`);
+export const handlerNotFound = (handler: string): ProblemError =>
+  new ProblemError("handler-not-found", `The Worker declares no handler ${handler}.`);
 
-export const handlerInUse = (handler: string): Problem =>
-  new Problem("handler-in-use", `The Worker still declares ${handler}. Deploy it without the handler first.`);
+export const handlerInUse = (handler: string): ProblemError =>
+  new ProblemError(
+    "handler-in-use",
+    `The Worker still declares ${handler}. Deploy it without the handler first.`,
+  );
 
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
 export async function send<O extends HandlerOperation>(
@@ -40,8 +43,8 @@ export async function send<O extends HandlerOperation>(
   if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
   if (answer.reason === "handler-in-use") throw handlerInUse(handler);
   if (answer.reason === "too-many-redrives")
-    throw new Problem("too-many-requests", `Too many retries wait in one log. Is ${handler} paused?`);
-  throw new Problem("overtaken", `Another request has changed ${handler} meanwhile.`);
+    throw new ProblemError("too-many-requests", `Too many retries wait in one log. Is ${handler} paused?`);
+  throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 
 /** As `send`, for an operation that changes nothing. So a lost answer leaves no doubt. */
@@ -58,14 +61,14 @@ export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): 
   try {
     return await asking;
   } catch (error) {
-    if (!(error instanceof Problem) || error.kind !== "outcome-unknown") throw error;
-    throw new Problem("no-leader", `The leader of ${ctx.shard.name} did not answer.`);
+    if (!(error instanceof ProblemError) || error.kind !== "outcome-unknown") throw error;
+    throw new ProblemError("no-leader", `The leader of ${ctx.shard.name} did not answer.`);
   }
 }
 
 /** For `catch`: null if a shard has nothing of the handler, as after an interrupted deletion. */
 export function nullIfUnknown(error: unknown): null {
-  if (error instanceof Problem && error.kind === "handler-not-found") return null;
+  if (error instanceof ProblemError && error.kind === "handler-not-found") return null;
   throw error;
 }
 
@@ -88,7 +91,7 @@ export async function describeHandler(ctx: RequestContext, handler: string): Pro
   if (stamps.length === 0) throw handlerNotFound(handler);
   const isDeclared = answers.some((answer) => answer?.isDeclared);
   if (isDeclared && !answers.every((answer) => answer?.isDeclared))
-    throw new Problem("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
+    throw new ProblemError("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
   return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared };
 }
 
@@ -101,13 +104,13 @@ export async function changeEachShard<T>(
   change: (shard: RequestContext) => Promise<T> | null,
 ): Promise<readonly T[]> {
   const results: T[] = [];
-  const problems: Problem[] = [];
+  const problems: ProblemError[] = [];
   await inEachShard(ctx, async (shard) => {
     try {
       const changing = change(shard);
       if (changing !== null) results.push(await changing);
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      if (!(error instanceof ProblemError)) throw error;
       problems.push(error);
     }
   });
@@ -115,7 +118,7 @@ export async function changeEachShard<T>(
   if (problem === undefined) return results;
   if (results.length === 0) throw problem;
   const detail = `Some shards have taken the change, but not all have confirmed it (${problem.kind}).`;
-  throw new Problem("outcome-unknown", detail, { cause: problem });
+  throw new ProblemError("outcome-unknown", detail, { cause: problem });
 }
 
 /** Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log. */
@@ -131,5 +134,5 @@ export async function countInLog(
   // A log that a split has just moved may be in two answers. The later shard has its newer state.
   const count = counts.findLast(({ logs }) => logs > 0);
   if (count !== undefined) return count.records;
-  throw new Problem("log-not-found", `There is no log ${log} that matches the pattern of ${handler}.`);
+  throw new ProblemError("log-not-found", `There is no log ${log} that matches the pattern of ${handler}.`);
 }

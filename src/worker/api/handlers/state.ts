@@ -1,6 +1,6 @@
 /** The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard. */
 import { declarations } from "../../../protocol/handlers/declarations.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { HandlerLogStatus, HandlerStatus } from "../../../protocol/transport/handlers.ts";
 import type { RequestContext } from "../../../routing/context.ts";
@@ -9,7 +9,7 @@ import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 /** The most logs that a handler's state lists. */
-const listedMax = 20;
+const LISTED_MAX = 20;
 
 const errorOutput = z
   .object({
@@ -78,14 +78,14 @@ const example = {
 export const handlerOutput = z
   .object({
     ...summaryFields,
-    logs: z.array(logOutput).describe(`Up to ${listedMax} of the logs that have work, the worst first.`),
+    logs: z.array(logOutput).describe(`Up to ${LISTED_MAX} of the logs that have work, the worst first.`),
   })
   .meta({ ...z.named("Handler"), example });
 
 export type HandlerOutput = z.infer<typeof handlerOutput>;
 
 /** All handlers that this Worker declares or a leader reports, by name. */
-export function handlersIn(reports: readonly ShardReport[]): HandlerOutput[] {
+export function knownHandlers(reports: readonly ShardReport[]): HandlerOutput[] {
   const reported = reports.flatMap(({ status }) => status.leader?.handlers ?? []);
   const names = new Set([...declarations, ...reported].map(({ name }) => name));
   return [...names].sort().map((name) => stateOf(name, reports));
@@ -124,7 +124,7 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
     failing_logs: sum((part) => part.failingLogs),
     stopped_logs: sum((part) => part.stoppedLogs),
     complete: counted.length === leaders.length,
-    logs: logs.slice(0, listedMax),
+    logs: logs.slice(0, LISTED_MAX),
   };
 }
 
@@ -156,7 +156,7 @@ export const listHandlers = route({
   description: "It wakes no shard. All routes for handlers need a token for all logs.",
   allows: "read",
   responses: { 200: json("The handlers, in the order of their names.", handlersOutput) },
-  handle: async ({ c, context }) => c.json({ handlers: handlersIn(await reportsOf(await context())) }),
+  handle: async ({ c, context }) => c.json({ handlers: knownHandlers(await reportsOf(await context())) }),
 });
 
 /** `GET /v1/handlers/{handler}`. */
@@ -169,9 +169,9 @@ export const getHandler = route({
   async handle({ c, params: { handler }, context }) {
     const ctx = await context();
     const reports = await reportsOf(ctx);
-    const state = handlersIn(reports).find(({ name }) => name === handler);
+    const state = knownHandlers(reports).find(({ name }) => name === handler);
     if (state !== undefined) return c.json(state);
     if (stateOf(handler, reports).complete) throw handlerNotFound(handler);
-    throw new Problem("no-leader", `A shard has no leader, and may have the state of ${handler}.`);
+    throw new ProblemError("no-leader", `A shard has no leader, and may have the state of ${handler}.`);
   },
 });

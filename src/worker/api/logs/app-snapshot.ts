@@ -1,12 +1,12 @@
 import { APP_SNAPSHOT_BYTES_MAX } from "../../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../../core/log/metadata.ts";
-import { encodeRecords, type LogRecord } from "../../../core/log/records.ts";
+import { encodeRecords, type RawRecord } from "../../../core/log/records.ts";
 import { toSeq } from "../../../core/log/types.ts";
-import { blanksEnd, JSON_DEPTH_MAX, none, valueEnd } from "../../../protocol/http/json-scanner.ts";
+import { blanksEnd, JSON_DEPTH_MAX, NONE, valueEnd } from "../../../protocol/http/json-scanner.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { consistencyQuery, logParams, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { isUtf8 } from "../../../protocol/http/parse-json.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { formatOffset } from "../../../protocol/http/stream-offset.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { snapshotJson } from "../../../protocol/records/page-body.ts";
@@ -16,7 +16,7 @@ import { ask, execute, found, renew } from "../../../routing/context.ts";
 import { paidBody } from "../../http/account.ts";
 import { binary, json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
-import { purge } from "../../reading/page-cache.ts";
+import { purgeCachedPages } from "../../reading/page-cache.ts";
 
 const putQuery = queryWith({
   before: naturalParameter().meta({
@@ -63,24 +63,24 @@ export const putSnapshot = route({
     const call = { ...ctx.call, mayHaveHappened: true } as const;
     if (query.trim === "true") {
       await execute({ ...ctx, call }, { kind: "trim", name, before });
-      purge(c, name);
+      purgeCachedPages(c, name);
     }
     return c.json({ before: saved.before, stored: saved.stored });
   },
 });
 
 /** The body of a request, as a record. Throws the problems of `readBody`, and `invalid-body`. */
-async function stateIn(request: Request): Promise<LogRecord> {
+async function stateIn(request: Request): Promise<RawRecord> {
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
   const body = await readBody(request, APP_SNAPSHOT_BYTES_MAX);
   // A forgotten body must not take the place of trimmed records.
-  if (body.length === 0) throw new Problem("invalid-body", "The body is empty.");
+  if (body.length === 0) throw new ProblemError("invalid-body", "The body is empty.");
   if (essence === mediaTypes.raw) return { format: "binary", headers: [], value: body };
   if (essence !== mediaTypes.json) return bytesRecord(body);
   const start = blanksEnd(body, 0);
-  const end = isUtf8(body) ? valueEnd(body, start, JSON_DEPTH_MAX) : none;
-  if (end === none || blanksEnd(body, end) < body.length)
-    throw new Problem(
+  const end = isUtf8(body) ? valueEnd(body, start, JSON_DEPTH_MAX) : NONE;
+  if (end === NONE || blanksEnd(body, end) < body.length)
+    throw new ProblemError(
       "invalid-body",
       `The body must be one JSON value in UTF-8, at most ${JSON_DEPTH_MAX} levels deep.`,
     );

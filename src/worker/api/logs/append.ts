@@ -9,7 +9,7 @@ import {
   producerHeaders,
   producerOf,
 } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { batchInput, readBatch } from "../../../protocol/records/append-body.ts";
@@ -50,10 +50,10 @@ const appendHeaders = z.object({
 const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
 
 /** As `refusalProblem`, but says why a missing log was not created. */
-function refusalWithoutAdmin(refusal: Refusal, log: string): Problem {
+function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
   const problem = refusalProblem(refusal, log);
   if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
-  return new Problem(
+  return new ProblemError(
     problem.kind,
     `${problem.message} The token does not allow "admin", so it can't create the log.`,
   );

@@ -7,12 +7,12 @@ import { pageBytes } from "../../../protocol/records/page-body.ts";
 import { recordOutput } from "../../../protocol/records/schemas.ts";
 import type { Exported, ExportedBatch } from "../../../protocol/transport/requests.ts";
 import { ask, found, newest } from "../../../routing/context.ts";
-import { assertWithin } from "../../../routing/refusal.ts";
+import { assertInRange } from "../../../routing/refusal.ts";
 import { paidBody } from "../../http/account.ts";
 import { noLog, queryWith, route } from "../../http/api-route.ts";
 import { pageHeaderDocs } from "../../reading/page-header-docs.ts";
 
-const pageBytesMax = 1_048_576;
+const PAGE_BYTES_MAX = 1_048_576;
 
 const {
   "Timberline-Complete": _,
@@ -47,13 +47,13 @@ export const exportRecords = route({
     200: { description: "Records.", headers, content: { [mediaTypes.ndjson]: { schema: exportedRecord } } },
   },
   async handle({ c, params: { log: name }, query: { from, until }, context }) {
-    const query = { kind: "export", name, from: from ?? 0, bytesMax: pageBytesMax } as const;
+    const query = { kind: "export", name, from: from ?? 0, bytesMax: PAGE_BYTES_MAX } as const;
     const answer = await ask(await context(), query, newest);
     const whole = found(answer, name);
     const next = toSeq(Math.min(whole.next, Math.max(whole.from, until ?? whole.next)));
     const page = { ...whole, next };
     // A page that begins after `from` would silently leave out records.
-    if (from !== undefined) assertWithin({ at: "seq", seq: from }, { ...page, earliest: page.from }, name);
+    if (from !== undefined) assertInRange({ at: "seq", seq: from }, { ...page, earliest: page.from }, name);
     const lines = concat(page.batches.map((batch) => linesOf(page, batch)));
     return new Response(paidBody(c.req.raw, lines), {
       headers: {

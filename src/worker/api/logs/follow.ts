@@ -2,32 +2,32 @@ import type { Context } from "hono";
 import { concat } from "../../../core/log/bytes.ts";
 import type { Settings } from "../../../core/log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
-import { nullIfProblem, Problem } from "../../../protocol/http/problem.ts";
+import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
-import { caughtUpAfter, formats, pongText } from "../../../protocol/sessions/messages.ts";
+import { caughtUpAfter, formats, PONG_TEXT } from "../../../protocol/sessions/messages.ts";
 import {
   ONLY_READER,
   positionAt,
   READER_CREDIT,
   type SocketKind,
 } from "../../../protocol/sessions/protocol.ts";
-import { type FoundPage, isEmpty, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
-import type { Page, PageStart } from "../../../protocol/transport/requests.ts";
+import { type FoundPage, isEmptyPage, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
+import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
 import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
 import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
-import { type Account, accounts, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
+import { accounts, type MemoryAccount, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
 import { type AppEnv, callOf } from "../../http/request-context.ts";
-import { keepAlive, openSocket, protocolOf } from "../../reading/open-socket.ts";
+import { keepAlive, openNearestSocket, protocolOf } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders, streamOf } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
 
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
-const timerMsMax = 86_400_000;
+const TIMER_MS_MAX = 86_400_000;
 
 /** The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
-const idleMsMin = 1_000;
+const IDLE_MS_MIN = 1_000;
 
 /** A log to follow. */
 interface Followed {
@@ -79,7 +79,7 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
     // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their reader.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
     /** Makes the events of a page. Returns where the next page begins; null: the events end. */
-    const add = (page: Page | null): number | null => {
+    const add = (page: PageResult | null): number | null => {
       if (page !== null && log === MISSING_LOG) log = page.log;
       if (page?.log !== log) return null;
       const caughtUp = caughtUpAfter(formats.events, page, catchUpTo);
@@ -100,10 +100,12 @@ export function followThroughCache(followed: Paged, world: World): Promise<Respo
 }
 
 /** The events that a node would send for a page. */
-function eventsOf(page: Page, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
+function eventsOf(page: PageResult, caughtUp: Uint8Array | undefined): readonly Uint8Array[] {
   const { records, end } = formats.events;
   return [
-    isEmpty(page) && !page.snapshot ? utf8.encode(keepAliveComment) : records(ONLY_READER, page).message,
+    isEmptyPage(page) && !page.snapshot
+      ? utf8.encode(KEEP_ALIVE_COMMENT)
+      : records(ONLY_READER, page).message,
     caughtUp,
     isEnd(page) && end(ONLY_READER, { kind: "closed" }, page),
   ].filter((event) => event instanceof Uint8Array);
@@ -117,12 +119,12 @@ async function eventsResponse(
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
-  if (lastEvent !== null && !page.snapshot && isEmpty(page) && isEnd(page))
+  if (lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page))
     return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
-  const idleMs = waitWithin(page.state, Math.max(idleMsMin, followed.query.wait || IDLE_MS));
+  const idleMs = waitWithin(page.state, Math.max(IDLE_MS_MIN, followed.query.wait || IDLE_MS));
   // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
   return new Response(await events(first, idleMs, firstId), { headers });
@@ -136,7 +138,7 @@ async function firstPage(
   try {
     return await reader.page(lastEvent ?? from, 0);
   } catch (error) {
-    const isPassed = lastEvent !== null && error instanceof Problem && error.kind === "trimmed";
+    const isPassed = lastEvent !== null && error instanceof ProblemError && error.kind === "trimmed";
     const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
     // Without a snapshot, these are the records of the name's next incarnation. They don't continue the reader's state.
     if (!again?.page.snapshot) throw error;
@@ -150,8 +152,8 @@ async function firstPage(
  */
 function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
-  const tokenMs = expiresAt === null ? timerMsMax : expiresAt - ctx.api.world.now();
-  return Math.min(tokenMs, lastsWithin(state, timerMsMax));
+  const tokenMs = expiresAt === null ? TIMER_MS_MAX : expiresAt - ctx.api.world.now();
+  return Math.min(tokenMs, lastsWithin(state, TIMER_MS_MAX));
 }
 
 /** An event stream renews a log's time to live, as polls would. */
@@ -161,7 +163,7 @@ function renewalOf({ c, ctx, log, query }: Followed, state: Settings): EventOpti
     renew({ ...ctx, call: callOf(c, ctx.api.world, query.timeout_ms) }, log, state, true);
   // If the log is gone, the node ends the live reader. If no node answers, the renewal is tried again later.
   const run = () => renewed().catch(nullIfProblem);
-  return { everyMs: waitWithin(state, timerMsMax), run };
+  return { everyMs: waitWithin(state, TIMER_MS_MAX), run };
 }
 
 async function open(
@@ -175,7 +177,7 @@ async function open(
   const position = positionAt(log, first, READER_CREDIT);
   // If the client's location is unknown, the leader has served the page. Live readers should spread over the other nodes.
   const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
-  return openSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
+  return openNearestSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */
@@ -193,12 +195,12 @@ function lastEventId({ c, query }: Paged): PageStart | null {
 /** An event stream sends a keep-alive after a silence of between this time and twice this time, ms. */
 const IDLE_MS = 15_000;
 
-const reconnectAfterMs = 500;
+const RECONNECT_AFTER_MS = 500;
 const utf8 = new TextEncoder();
 
 const preamble = (firstId: number | null): string =>
-  `retry: ${reconnectAfterMs}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
-const keepAliveComment = ": nothing yet\n\n";
+  `retry: ${RECONNECT_AFTER_MS}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
+const KEEP_ALIVE_COMMENT = ": nothing yet\n\n";
 
 /** The socket of a node, as its client uses it. */
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
@@ -213,7 +215,7 @@ interface EventOptions {
   /** Renews the log's time to live while the stream lasts. */
   readonly renewal?: { readonly everyMs: number; readonly run: () => void } | undefined;
   readonly lastsMs?: number | null;
-  readonly account?: Account | undefined;
+  readonly account?: MemoryAccount | undefined;
 }
 
 /**
@@ -247,7 +249,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     socket.binaryType = "arraybuffer";
     socket.addEventListener(
       "message",
-      ({ data }) => data === pongText || this.#take(new Uint8Array(data as ArrayBuffer)),
+      ({ data }) => data === PONG_TEXT || this.#take(new Uint8Array(data as ArrayBuffer)),
     );
     this.#stopPings = keepAlive(socket, options.pingMs, () => this.#hangUp());
     socket.addEventListener("close", () => this.#end());
@@ -303,7 +305,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
 
   /** A reader that does not read needs no keep-alive. */
   #sendKeepAlive(): void {
-    if (this.#isIdle && this.#waiting.isRead) this.#waiting.add(utf8.encode(keepAliveComment));
+    if (this.#isIdle && this.#waiting.isRead) this.#waiting.add(utf8.encode(KEEP_ALIVE_COMMENT));
     this.#isIdle = true;
     this.#wake();
   }
@@ -317,5 +319,5 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
 }
 
 /** The messages of a WebSocket, described in the operations that open one: OpenAPI has no place for them. */
-export const messageDocs =
+export const socketMessageDocs =
   "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a `#/components/schemas/SessionServerMessage` from the node.";

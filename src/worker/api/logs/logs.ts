@@ -17,10 +17,10 @@ import {
 } from "../../../protocol/http/parameters.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { Description, Logs, LogsQuery } from "../../../protocol/transport/requests.ts";
+import type { Description, LogsQuery, LogsResult } from "../../../protocol/transport/requests.ts";
 import {
   askShard,
-  describeLog as described,
+  fetchDescription as described,
   execute,
   type Freshness,
   inEachShard,
@@ -34,7 +34,7 @@ import { json, noLog, noWrite, route } from "../../http/api-route.ts";
 import type { Route } from "../../http/lazy-app.ts";
 import { cursorOf, listQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
-import { purge } from "../../reading/page-cache.ts";
+import { purgeCachedPages } from "../../reading/page-cache.ts";
 import { header } from "../../reading/page-header-docs.ts";
 import { createdOutput, type LogInput, logExample, logInput, logOf, logOutput } from "./schemas.ts";
 
@@ -130,7 +130,7 @@ export const headLog = describing("A log's tail, in headers", { description: "Th
 const lastName = z.union([logName, z.enum(systemLogs)]);
 
 /** The most queries for one page. */
-const stepsMax = 10;
+const STEPS_MAX = 10;
 
 const logsQuery = z.strictObject({
   ...consistencyQuery,
@@ -180,7 +180,7 @@ export const listLogs = route({
 });
 
 type Listing = Omit<LogsQuery, "limit">;
-type Listed = Pick<Logs, "logs" | "next">;
+type Listed = Pick<LogsResult, "logs" | "next">;
 
 /**
  * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may have more logs right
@@ -215,7 +215,7 @@ async function listedIn(
   const logs: Description[] = [];
   let next = query.after;
   let freshness = options;
-  for (let step = 0; step < stepsMax && logs.length <= limit; step += 1) {
+  for (let step = 0; step < STEPS_MAX && logs.length <= limit; step += 1) {
     const few = { ...query, after: next, limit: limit + 1 - logs.length };
     const { result, index } = await askShard(ctx, few, freshness);
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
@@ -243,7 +243,7 @@ export const deleteLog = route({
   responses: { 204: { description: "It is deleted." } },
   async handle({ c, params, context }) {
     await execute(await context(), { kind: "delete", name: params.log });
-    purge(c, params.log);
+    purgeCachedPages(c, params.log);
     return c.body(null, 204);
   },
 });
@@ -277,7 +277,7 @@ export const trimLog = route({
   responses: changed,
   async handle({ c, params: { log: name }, body, context }) {
     const answer = await change(await context(), { kind: "trim", name, ...body });
-    purge(c, name);
+    purgeCachedPages(c, name);
     return answer;
   },
 });

@@ -2,7 +2,7 @@ import type { Context } from "hono";
 import { LOG_NAME_LENGTH_MAX } from "../../../core/log/limits.ts";
 import { assertAllowed, type Grant } from "../../../protocol/auth/grant.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
@@ -13,8 +13,8 @@ import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
 import { accessTokenQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
-import { openSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
-import { messageDocs } from "./follow.ts";
+import { openNearestSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
+import { socketMessageDocs } from "./follow.ts";
 
 const sessionLog = logName.optional().meta({
   description:
@@ -24,7 +24,7 @@ const sessionLog = logName.optional().meta({
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
 export const openSession = route({
   summary: "Append to many logs and follow many over one WebSocket",
-  description: `Appends are pipelined and acknowledged in their order; live readers have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${messageDocs}`,
+  description: `Appends are pipelined and acknowledged in their order; live readers have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${socketMessageDocs}`,
   allows: grantOf,
   security: [{ bearer: ["read", "append"] }],
   problems: ["upgrade-required"],
@@ -39,7 +39,10 @@ export const openSession = route({
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
     const { shard, alias: slot } = await locate(ctx, log);
     const alias = log === null || slot === null ? {} : { alias: { log, slot } };
-    return openSocket({ ...ctx, shard }, { kind: "session", grant, protocol, position: null, ...alias });
+    return openNearestSocket(
+      { ...ctx, shard },
+      { kind: "session", grant, protocol, position: null, ...alias },
+    );
   },
 });
 
@@ -62,5 +65,5 @@ async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   const action = grant.actions.find((one) => one !== "admin") ?? "read";
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
-  throw new Problem("forbidden", "No log's name begins with the token's prefix.");
+  throw new ProblemError("forbidden", "No log's name begins with the token's prefix.");
 }

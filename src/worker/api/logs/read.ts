@@ -6,8 +6,8 @@ import * as z from "../../../protocol/http/zod.ts";
 import { recordOutput, snapshotOfPage } from "../../../protocol/records/schemas.ts";
 import type { FoundPage } from "../../../protocol/transport/answers.ts";
 import {
-  describeLog,
   type Freshness,
+  fetchDescription,
   newest,
   notOlderThan,
   type RequestContext,
@@ -34,13 +34,13 @@ import {
   PAGE_BYTES_DEFAULT,
   PAGE_RECORDS_MAX,
   type ReadQuery,
-  readHeaders,
   readQuery,
+  readRequestHeaders,
 } from "../../reading/read-parameters.ts";
-import { followByEvents, followBySocket, followThroughCache, messageDocs } from "./follow.ts";
+import { followByEvents, followBySocket, followThroughCache, socketMessageDocs } from "./follow.ts";
 
 /** The default number of records in a page. */
-const limitDefault = 1_000;
+const LIMIT_DEFAULT = 1_000;
 
 const pageOutput = z
   .object({
@@ -73,9 +73,11 @@ export const readRecords = route({
   problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
   params: logParams,
   query: readQuery,
-  headers: readHeaders,
+  headers: readRequestHeaders,
   responses: {
-    101: { description: `With \`Upgrade: websocket\`: the log is followed, as reader 0. ${messageDocs}` },
+    101: {
+      description: `With \`Upgrade: websocket\`: the log is followed, as reader 0. ${socketMessageDocs}`,
+    },
     200: {
       description: "Records, in the format that `Accept` asks for.",
       headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
@@ -102,7 +104,7 @@ export const readRecords = route({
   },
   async handle({ c, api, params: { log }, query, grant: { expiresAt }, context }) {
     const format = readingForm(c);
-    const limit = query.limit ?? (format === "raw" ? 1 : limitDefault);
+    const limit = query.limit ?? (format === "raw" ? 1 : LIMIT_DEFAULT);
     if (format === "raw" && limit !== 1) {
       const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
       throw invalidParameter("query", "limit", message);
@@ -200,7 +202,7 @@ async function revalidated(
 ): Promise<Response | null> {
   const incarnation = cachedIncarnation(asked, ifNoneMatch);
   if (incarnation === null || asked.from.at !== "seq") return null;
-  const { log, index } = await describeLog(ctx, name, options, true);
+  const { log, index } = await fetchDescription(ctx, name, options, true);
   if (incarnation !== String(log.log) || asked.from.seq < log.state.earliest) return null;
   const headers = { "Timberline-Index": String(index), "Timberline-Tail": String(log.tail) };
   return new Response(null, { status: 304, headers: { ...immutableHeaders(asked, log.log), ...headers } });

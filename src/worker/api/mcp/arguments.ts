@@ -1,14 +1,14 @@
 import { BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
 import {
-  closeArray,
-  none,
-  openArray,
-  openObject,
+  CLOSE_ARRAY,
+  NONE,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
   partsEnd,
   type ScannedObject,
   scanRecord,
 } from "../../../protocol/http/json-scanner.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 
 /** A member of a JSON object. Its value is the text that was sent. */
 type Member = readonly [name: string, json: string];
@@ -33,7 +33,7 @@ export function argumentsIn(message: string): Readonly<Record<string, unknown>> 
 
 function filledIn(json: string): ReadonlyMap<string, string> {
   const scanned = scanRecord(encoder.encode(json));
-  if (typeof scanned === "string") throw new Problem("invalid-body", `The call ${scanned}.`);
+  if (typeof scanned === "string") throw new ProblemError("invalid-body", `The call ${scanned}.`);
   return new Map(membersOf(scanned).filter((member) => !isBlank(member)));
 }
 
@@ -43,16 +43,16 @@ const membersOf = (object: ScannedObject): readonly Member[] =>
 /** A list of records without their blank members. Anything else stays as it is: the native API says what is wrong with it. */
 function withoutBlanks(json: string): string {
   const bytes = encoder.encode(json);
-  if (bytes[0] !== openArray) return json;
+  if (bytes[0] !== OPEN_ARRAY) return json;
   const records: string[] = [];
-  const end = partsEnd(bytes, 0, closeArray, (at) => {
-    if (bytes[at] !== openObject || records.length === BATCH_RECORDS_MAX) return none;
+  const end = partsEnd(bytes, 0, CLOSE_ARRAY, (at) => {
+    if (bytes[at] !== OPEN_OBJECT || records.length === BATCH_RECORDS_MAX) return NONE;
     const record = scanRecord(bytes, at);
-    if (typeof record === "string") return none;
+    if (typeof record === "string") return NONE;
     records.push(`{${meant(membersOf(record)).map(([name, value]) => `${JSON.stringify(name)}:${value}`)}}`);
     return record.end;
   });
-  return end === none ? json : `[${records}]`;
+  return end === NONE ? json : `[${records}]`;
 }
 
 /** The members of a record that count. An empty text or JSON's null is its value only if it has no other. */

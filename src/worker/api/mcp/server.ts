@@ -8,7 +8,7 @@ import type { Grant } from "../../../protocol/auth/grant.ts";
 import { mediaTypes, parseMediaType } from "../../../protocol/http/media-type.ts";
 import { includesOrigin, originsOf } from "../../../protocol/http/origins.ts";
 import { decodeText, parseJson } from "../../../protocol/http/parse-json.ts";
-import { Problem, problemResponse } from "../../../protocol/http/problem.ts";
+import { ProblemError, problemResponse } from "../../../protocol/http/problem.ts";
 import { validated } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { isOpen, prefixOf } from "../../../protocol/platform/env.ts";
@@ -18,7 +18,7 @@ import { paidBody, workingSets } from "../../http/account.ts";
 import { readBody } from "../../http/body.ts";
 import { queryOf } from "../../http/query-and-headers.ts";
 import { type AppEnv, executionOf } from "../../http/request-context.ts";
-import { version } from "../service/about.ts";
+import { VERSION } from "../service/about.ts";
 import { type Ask, runTool, toolsFor } from "./tools.ts";
 
 /** The version of the protocol in which each request names the version. */
@@ -26,9 +26,9 @@ const CURRENT = "2026-07-28";
 /** The versions that begin with `initialize`, the newest first. */
 const earlier: readonly string[] = ["2025-11-25", "2025-06-18", "2025-03-26"];
 
-const bodyBytesMax = 1_048_576;
-const versionKey = "io.modelcontextprotocol/protocolVersion";
-const serverInfo = { name: "timberline", version };
+const BODY_BYTES_MAX = 1_048_576;
+const VERSION_KEY = "io.modelcontextprotocol/protocolVersion";
+const serverInfo = { name: "timberline", version: VERSION };
 const capabilities = { tools: {} };
 /** The tools depend on the token, so no cache may share them. */
 const kept = { ttlMs: 60_000, cacheScope: "private" };
@@ -43,7 +43,7 @@ const messageInput = z.object({
     .object({
       name: short.nullish(),
       protocolVersion: short.nullish(),
-      _meta: z.object({ [versionKey]: short.optional() }).nullish(),
+      _meta: z.object({ [VERSION_KEY]: short.optional() }).nullish(),
     })
     // Clients in some languages write null for what they leave out.
     .nullish()
@@ -53,7 +53,7 @@ const messageInput = z.object({
 type Message = z.output<typeof messageInput>;
 
 /** An error of JSON-RPC, with the HTTP status of its answer. */
-class Refusal extends Error {
+class JsonRpcError extends Error {
   readonly status: number;
   readonly body: object;
 
@@ -70,8 +70,8 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
   const grant = await authenticate(c, credentialInHeader(c));
   validated(mcpQuery, "query", queryOf(c));
   if (parseMediaType(c.req.header("Content-Type") ?? null).essence !== mediaTypes.json)
-    throw new Problem("unsupported-media-type", "The body must be application/json.");
-  const text = decodeText(await readBody(c.req.raw, bodyBytesMax));
+    throw new ProblemError("unsupported-media-type", "The body must be application/json.");
+  const text = decodeText(await readBody(c.req.raw, BODY_BYTES_MAX));
   // A call may wait for long, and keeps its text meanwhile. An append makes two copies.
   workingSets.get(c.req.raw)?.add(2 * text.length);
   let message: Message | undefined;
@@ -87,7 +87,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
     const envelope = { resultType: "complete", _meta: { "io.modelcontextprotocol/serverInfo": serverInfo } };
     return answer(c, 200, { id: message.id, result: { ...result, ...(isCurrent && envelope) } });
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof JsonRpcError)) throw error;
     return answer(c, error.status, { id: message?.id, error: error.body });
   }
 }
@@ -96,17 +96,20 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
 function assertServed({ env, req }: Context<AppEnv>): void {
   const { TIMBERLINE_MCP: value = "off" } = env;
   if (value === "off")
-    throw new Problem(
+    throw new ProblemError(
       "route-not-found",
       'The MCP server is off. The variable TIMBERLINE_MCP = "on" turns it on.',
     );
   if (value !== "on")
-    throw new Problem("misconfigured", `TIMBERLINE_MCP must be "on" or "off", but is "${value}".`);
+    throw new ProblemError("misconfigured", `TIMBERLINE_MCP must be "on" or "off", but is "${value}".`);
   const own = new URL(req.url).origin;
   const origin = req.header("Origin") ?? own;
   // A cluster without tokens has its own rules: see `refuseForeignPages`.
   if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
-    throw new Problem("origin-refused", `The page is of ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`);
+    throw new ProblemError(
+      "origin-refused",
+      `The page is of ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`,
+    );
 }
 
 function messageIn(text: string): Message {
@@ -114,22 +117,23 @@ function messageIn(text: string): Message {
   try {
     value = parseJson(text);
   } catch {
-    throw new Refusal(400, -32700, "The body is not valid JSON.");
+    throw new JsonRpcError(400, -32700, "The body is not valid JSON.");
   }
   const { data } = messageInput.safeParse(value);
-  if (data === undefined) throw new Refusal(400, -32600, "The body must be one request of JSON-RPC 2.0.");
+  if (data === undefined)
+    throw new JsonRpcError(400, -32600, "The body must be one request of JSON-RPC 2.0.");
   return data;
 }
 
 /** Whether a request has the current version, and not an earlier one. Throws for other versions, and for wrong headers. */
 function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message): boolean {
-  const named = params._meta?.[versionKey];
+  const named = params._meta?.[VERSION_KEY];
   const header = req.header("MCP-Protocol-Version");
   if (named === undefined && (method === "initialize" || header === undefined || earlier.includes(header)))
     return false;
   const requested = named ?? header;
   if (requested !== CURRENT)
-    throw new Refusal(400, -32022, "This version of the protocol is not supported.", {
+    throw new JsonRpcError(400, -32022, "This version of the protocol is not supported.", {
       supported: [CURRENT, ...earlier],
       requested,
     });
@@ -140,7 +144,8 @@ function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message
     ...(method === "tools/call" && { "Mcp-Name": params.name }),
   };
   const [wrong] = Object.entries(repeated).find(([name, value]) => req.header(name) !== value) ?? [];
-  if (wrong !== undefined) throw new Refusal(400, -32020, `The header ${wrong} does not match the body.`);
+  if (wrong !== undefined)
+    throw new JsonRpcError(400, -32020, `The header ${wrong} does not match the body.`);
   return true;
 }
 
@@ -155,7 +160,7 @@ function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant)
     return { protocolVersion, capabilities, serverInfo };
   }
   // In earlier versions, 404 means that a session has ended.
-  throw new Refusal(isCurrent ? 404 : 200, -32601, `There is no method ${method}.`);
+  throw new JsonRpcError(isCurrent ? 404 : 200, -32601, `There is no method ${method}.`);
 }
 
 /** The result of a tool. A problem is a result too, so that the model can read it. */
@@ -166,10 +171,10 @@ async function called(
   ask: Ask,
 ): Promise<object> {
   const response = await runTool(name ?? "", text, ask).catch((error: unknown) => {
-    if (error instanceof Problem) return problemResponse(error, prefixOf(c.env));
+    if (error instanceof ProblemError) return problemResponse(error, prefixOf(c.env));
     throw error;
   });
-  if (response === null) throw new Refusal(200, -32602, `There is no tool ${name}.`);
+  if (response === null) throw new JsonRpcError(200, -32602, `There is no tool ${name}.`);
   return { content: [{ type: "text", text: await response.text() }], isError: !response.ok };
 }
 

@@ -1,6 +1,6 @@
 import { reachedByMajority } from "../../../core/raft/progress.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
-import { Problem, problemType } from "../../../protocol/http/problem.ts";
+import { ProblemError, problemType } from "../../../protocol/http/problem.ts";
 import { isProblemName, type ProblemName, problemTable } from "../../../protocol/http/problem-table.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
@@ -10,10 +10,10 @@ import { json, route } from "../../http/api-route.ts";
 import { statusOfCluster } from "../cluster/cluster-status.ts";
 
 /** The version of package.json. A test compares them. */
-export const version = "1.0.0-rc.1";
+export const VERSION = "1.0.0-rc.1";
 
 /** How long `/readyz` waits for the status of the nodes, ms. */
-const readyTimeoutMs = 2_000;
+const READY_TIMEOUT_MS = 2_000;
 /** How long `/readyz` repeats an answer without asking the nodes, ms. Anyone may call it. */
 const keptMs = { ready: 1_000, notReady: 100 };
 
@@ -21,7 +21,7 @@ const healthOutput = z
   .object({ status: z.string() })
   .meta({ ...z.named("Health"), example: { status: "ready" } });
 
-const running = { status: "ok", name: "timberline", version };
+const running = { status: "ok", name: "timberline", version: VERSION };
 const runningOutput = z
   .object({ status: z.string(), name: z.string(), version: z.string() })
   .meta({ ...z.named("Running"), example: running });
@@ -49,12 +49,12 @@ export const readyz = route({
     if (last === undefined || now >= last.until) {
       // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
-      const reports = await statusOfCluster(await context(readyTimeoutMs));
+      const reports = await statusOfCluster(await context(READY_TIMEOUT_MS));
       const isReady = reports.every(({ status }) => hasLeader(status));
       last = { isReady, until: api.world.now() + (isReady ? keptMs.ready : keptMs.notReady) };
       readiness.set(api, last);
     }
-    if (!last.isReady) throw new Problem("no-leader", "The cluster is not ready.");
+    if (!last.isReady) throw new ProblemError("no-leader", "The cluster is not ready.");
     return c.json({ status: "ready" });
   },
 });
@@ -92,7 +92,7 @@ export const describeProblem = route({
   params: z.object({ name: z.string().meta({ example: "no-leader" }) }),
   responses: { 200: json("The problem.", kindOutput) },
   handle({ c, params: { name } }) {
-    if (!isProblemName(name)) throw new Problem("route-not-found", "There is no such problem.");
+    if (!isProblemName(name)) throw new ProblemError("route-not-found", "There is no such problem.");
     return c.json(outputOf(name, prefixOf(c.env)));
   },
 });

@@ -2,15 +2,15 @@ import { OpenAPIRegistry, OpenApiGeneratorV31 } from "@asteasolutions/zod-to-ope
 import type { Context } from "hono";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
-import type { Description, LazyApp } from "../../http/lazy-app.ts";
+import type { LazyApp, OpenApiPart } from "../../http/lazy-app.ts";
 import type { AppEnv } from "../../http/request-context.ts";
-import { version } from "./about.ts";
+import { VERSION } from "./about.ts";
 
 const documentConfig = {
   openapi: "3.1.0",
   info: {
     title: "Timberline",
-    version,
+    version: VERSION,
     description: "A replicated log on the edge.",
     license: { name: "MIT", url: "https://spdx.org/licenses/MIT.html" },
   },
@@ -30,7 +30,7 @@ export async function serveDocument(c: Context<AppEnv>, app: LazyApp): Promise<R
   });
 }
 
-function documentOf(descriptions: readonly Description[]): string {
+function documentOf(descriptions: readonly OpenApiPart[]): string {
   const registry = new OpenAPIRegistry();
   registry.registerComponent("securitySchemes", "bearer", {
     type: "http",

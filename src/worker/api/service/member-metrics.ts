@@ -1,8 +1,8 @@
 import type { Counts, Durations, Measures, TenantMeasures } from "../../../protocol/transport/status.ts";
-import { type Member, memberFacts } from "../cluster/status.ts";
+import { type MemberOutput, memberFacts } from "../cluster/status.ts";
 
 /** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
-type Measured = Measures & { readonly member: Member };
+type Measured = Measures & { readonly member: MemberOutput };
 
 /** The metrics of each node, in the order of the answer. docs/reference/metrics.md says what to do about each. */
 export const nodeMetrics: readonly Metric<Measured>[] = [
@@ -92,7 +92,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
 
 /** The fields of a member that are a single number, or true or false. */
 type Plain = {
-  [Name in keyof typeof memberFacts]: Member[Name] extends Value ? Name : never;
+  [Name in keyof typeof memberFacts]: MemberOutput[Name] extends Value ? Name : never;
 }[keyof typeof memberFacts];
 
 /** A gauge with the name, the meaning and the value of a field in the cluster's status. */
@@ -109,7 +109,7 @@ function byTenant(measure: Exclude<keyof TenantMeasures, "tenant">, unit = 1): M
 const seconds = (ms: number | undefined): number | undefined => ms && ms / 1000;
 
 /** The text-based format of Prometheus, version 0.0.4. */
-export const expositionType = "text/plain; version=0.0.4; charset=utf-8";
+export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** One metric of things of one kind, such as nodes or consumers. */
 export interface Metric<T> {

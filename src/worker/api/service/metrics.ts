@@ -9,13 +9,13 @@ import { route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster } from "../cluster/cluster-status.ts";
 import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, memberStates } from "../cluster/status.ts";
-import { type Usage, usageOf } from "../cluster/tenants.ts";
+import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
 import { handlerMetrics } from "../handlers/metrics.ts";
-import { handlersIn } from "../handlers/state.ts";
-import { exposition, expositionType, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
+import { knownHandlers } from "../handlers/state.ts";
+import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for consumers and tenants once the members have answered, ms. */
-const othersMsMax = 2_000;
+const OTHERS_MS_MAX = 2_000;
 
 /** A query parameter with at most ten names, separated by commas. */
 const names = (name: z.ZodString, description: string, example: string) =>
@@ -64,17 +64,17 @@ export const metrics = route({
     const reports = await statusOfCluster(ctx);
     assertBootstrapped(reports);
     const nodes = nodesText(cluster, reports) + shardsText(cluster, reports);
-    const othersMs = Math.min(othersMsMax, query.timeout_ms);
+    const othersMs = Math.min(OTHERS_MS_MAX, query.timeout_ms);
     // These queries come second, because a query creates the cluster if it does not exist.
     const later = await context(othersMs);
     // A problem does not end the request: the metrics of the nodes say more about what is wrong.
     const [consumption, usage] = await Promise.all([
       Promise.all(query.consumers.map((log) => consumersOf(later, log).catch(nullIfProblem))),
-      usageOf(later, [...new Set(query.tenants)], here).catch(nullIfProblem),
+      fetchUsage(later, [...new Set(query.tenants)], here).catch(nullIfProblem),
     ]);
     const whole = { cluster: cluster.name };
     const others = [
-      exposition("timberline_handler_", handlerMetrics, handlersIn(reports), ({ name }) => ({
+      exposition("timberline_handler_", handlerMetrics, knownHandlers(reports), ({ name }) => ({
         ...whole,
         handler: name,
       })),
@@ -86,7 +86,7 @@ export const metrics = route({
       ),
       exposition("timberline_tenant_", tenantMetrics, usage, ({ prefix }) => ({ ...whole, tenant: prefix })),
     ];
-    return c.text(nodes + others.join(""), 200, { "Content-Type": expositionType });
+    return c.text(nodes + others.join(""), 200, { "Content-Type": EXPOSITION_TYPE });
   },
 });
 
@@ -149,7 +149,7 @@ function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): 
 const here = notOlderThan(0);
 
 /** The most consumers of one log that are reported. Reading them is work for a node. */
-const consumersMax = 200;
+const CONSUMERS_MAX = 200;
 
 interface Consumption {
   readonly labels: { readonly cluster: string; readonly log: string; readonly consumer: string };
@@ -163,7 +163,7 @@ const consumerMetrics: readonly Metric<Consumption>[] = [
 ];
 
 async function consumersOf(ctx: RequestContext, log: string): Promise<readonly Consumption[]> {
-  const page = { prefix: CONSUMER_PREFIX, after: null, limit: consumersMax };
+  const page = { prefix: CONSUMER_PREFIX, after: null, limit: CONSUMERS_MAX };
   const { result, shard } = await ask(ctx, { kind: "metadata-list", name: log, ...page }, here);
   if (result.kind !== "metadata-list" || result.entries.length === 0) return [];
   // The tail is read after the positions, so that no position is beyond it.
@@ -180,7 +180,7 @@ async function consumersOf(ctx: RequestContext, log: string): Promise<readonly C
   });
 }
 
-const tenantMetrics: readonly Metric<Usage>[] = [
+const tenantMetrics: readonly Metric<TenantUsage>[] = [
   gauge("usage", "What the tenant holds, by resource.", ({ bytes, logs }) => byResource({ bytes, logs })),
   gauge("limit", "The tenant's stored limits, by resource.", ({ limits }) => byResource(limits)),
 ];

@@ -2,7 +2,7 @@ import { accepts } from "hono/accepts";
 import { html } from "hono/html";
 import { files, script, style } from "#dashboard";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
-import { Problem } from "../../../protocol/http/problem.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { prefixOf } from "../../../protocol/platform/env.ts";
 import { route } from "../../http/api-route.ts";
@@ -88,7 +88,7 @@ export const dashboardFile = route({
   handle({ c, params: { file } }) {
     const text = Object.hasOwn(files, file) ? files[file] : undefined;
     if (text === undefined)
-      throw new Problem("route-not-found", `There is no such file now. Load ${prefixOf(c.env)}/ again.`);
+      throw new ProblemError("route-not-found", `There is no such file now. Load ${prefixOf(c.env)}/ again.`);
     return c.body(constantBody(text), 200, {
       "Content-Type": `text/${file.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
       "Cache-Control": "public, max-age=31536000, immutable",

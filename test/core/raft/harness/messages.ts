@@ -1,4 +1,4 @@
-import { newestFormat } from "../../../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../../../src/core/raft/format.ts";
 import {
   type AppendEntries,
   type AppendEntriesAccepted,
@@ -69,7 +69,7 @@ function craft(head: Envelope) {
       matchIndex: number,
       round = 0,
       asleep = false,
-      format = newestFormat,
+      format = NEWEST_FORMAT,
     ): AppendEntriesAccepted => ({
       type: "AppendEntriesAccepted",
       ...head,

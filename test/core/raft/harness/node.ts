@@ -1,4 +1,4 @@
-import { firstFormat } from "../../../../src/core/raft/format.ts";
+import { FIRST_FORMAT } from "../../../../src/core/raft/format.ts";
 import type { Message } from "../../../../src/core/raft/messages.ts";
 import type { Progress } from "../../../../src/core/raft/progress.ts";
 import type { Raft } from "../../../../src/core/raft/raft.ts";
@@ -114,7 +114,7 @@ export class TestNode {
   }
 
   propose(...texts: readonly string[]): readonly Proposed[] {
-    return this.proposeIn(firstFormat, ...texts);
+    return this.proposeIn(FIRST_FORMAT, ...texts);
   }
 
   /** Proposes entries of a format. */

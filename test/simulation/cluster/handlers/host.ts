@@ -2,7 +2,7 @@ import type { Handled, Invocation, InvocationResult } from "../../../../src/core
 import type { Outcome } from "../../../../src/core/log/outcome.ts";
 import type { AppendCommand } from "../../../../src/core/log/types.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../../src/node/host.ts";
-import { Problem } from "../../../../src/protocol/http/problem.ts";
+import { ProblemError } from "../../../../src/protocol/http/problem.ts";
 import { Clocks, reportingSlow } from "../../../../src/protocol/transport/time.ts";
 import { type Api, createApi } from "../../../../src/routing/context.ts";
 import { isolate } from "../../../../src/routing/isolate.ts";
@@ -135,6 +135,6 @@ function withoutStack<T extends { readonly error: string }>(failure: T): T {
 
 /** Any other error than a problem is a defect. */
 function messageOf(error: unknown): string {
-  if (error instanceof Problem) return error.message;
+  if (error instanceof ProblemError) return error.message;
   throw error;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Account } from "../../../../src/tools/cli/rehearse/account.ts";
+import { CloudflareApi } from "../../../../src/tools/cli/rehearse/account.ts";
 import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
 import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
 import { suiteFinding } from "../../../../src/tools/cli/rehearse/suite.ts";
@@ -68,7 +68,11 @@ describe("the bill", () => {
     };
     vi.stubEnv("CLOUDFLARE_API_BASE_URL", (await cloudflare.listen()).CLOUDFLARE_API_BASE_URL);
     onTestFinished(() => void vi.unstubAllEnvs());
-    return new Account(accountId, bearer(accountToken)).billed("trial", 10, new AbortController().signal);
+    return new CloudflareApi(accountId, bearer(accountToken)).billed(
+      "trial",
+      10,
+      new AbortController().signal,
+    );
   }
 
   test("waits until the analytics have come and stay the same", async () => {

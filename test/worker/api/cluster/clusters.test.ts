@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { newestFormat } from "../../../../src/core/raft/format.ts";
+import { NEWEST_FORMAT } from "../../../../src/core/raft/format.ts";
 import { toIndex } from "../../../../src/core/raft/types.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
@@ -246,7 +246,7 @@ describe("the status of a cluster", () => {
     const { status, json } = await api.send("GET", "/v1/cluster");
     expect(status).toBe(200);
     const counters = { alarms: 1, calls: 2, rows: 3 };
-    const awake = { corrupt_entries: 0, format: newestFormat, asleep: false, counters };
+    const awake = { corrupt_entries: 0, format: NEWEST_FORMAT, asleep: false, counters };
     const load = { requests: 1, waiting_readers: 2, queued_bytes: 3, uncommitted_bytes: 4 };
     const indexes = { commit_index: 1, last_index: 1, last_term: 1, snapshot_index: 0 };
     const started = { state: "started", term: 1, clock: api.nodes.clock, ...indexes, ...awake, ...load };

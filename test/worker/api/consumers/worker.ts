@@ -3,7 +3,7 @@ import type { LogRecord } from "../../../../src/client/codec.ts";
 import { Connection } from "../../../../src/client/connection.ts";
 import { Consumer } from "../../../../src/client/consumer.ts";
 import { type ConsumeOptions, Consumption } from "../../../../src/client/consumption.ts";
-import { within } from "../../../../src/client/pause.ts";
+import { unlessAborted } from "../../../../src/client/pause.ts";
 import type { Harness } from "../harness.ts";
 
 /** What becomes of a request: it arrives and its answer is lost; it is lost; or it arrives when the test says so. */
@@ -36,7 +36,7 @@ export class Worker {
         range.signal.throwIfAborted();
         yield { seq, timestamp: 0, headers: {}, json: seq } satisfies LogRecord<number>;
       }
-      await within(new Promise(() => {}), range.signal);
+      await unlessAborted(new Promise(() => {}), range.signal);
     };
     return new Consumption(this.consumer, follow, { lease: "30s", ...options });
   }
